@@ -366,6 +366,7 @@ export const machine = z.object({
         .object({ user: text.nullable(), address: text.nullable(), percent: number })
         .nullable()
         .describe("the user, or else the address, that has held the most memory in that time"),
+      open_percent: number.optional().describe("how much of their room the connections, streams and watches take"),
     })
     .optional()
     .describe("the memory budget for work in flight; only for root"),

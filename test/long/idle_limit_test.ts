@@ -4,14 +4,15 @@ import { IdleClient, idleKinds, openMany } from "../../bench/bulk_load/idle_kind
 import { withEmbedded } from "../cluster/embedded_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 
-test("a node with 256 MiB refuses further watches, and still takes writes and the lock of a new client", () =>
-  withEmbedded({ nodes: 1, flags: ["--memory-limit", "256MiB"], programs: { 1: [proaBinary()] } }, async (cluster) => {
+test("a node with 192 MiB refuses further watches, and still takes writes and the lock of a new client", () =>
+  withEmbedded({ nodes: 1, flags: ["--memory-limit", "192MiB"], programs: { 1: [proaBinary()] } }, async (cluster) => {
     const { url } = await cluster.fetch(1, "/livez");
     using client = new IdleClient({ service: Number(new URL(url).port), etcd: 0 }, null);
-    const { count, refusal } = await openMany(await idleKinds["rpc-watches"](client), 20_000);
-    expect(refusal?.message).toContain("memory limit of 256 MiB");
-    expect(count).toBeGreaterThan(10_000);
+    const { count, refusal } = await openMany(await idleKinds["rpc-watches"](client), 6000);
+    expect(refusal?.message).toContain("memory limit of 192 MiB");
+    expect(count).toBeGreaterThan(5000);
     await cluster.exits(0, "put a 1");
+    expect((await cluster.proa("doctor --json")).stdout).toContain("connections, streams and watches take");
     await (await cluster.client().lock("job")).release();
     expect(await (await cluster.fetch(1, "/metrics")).text()).toMatch(/^proa_open_refusals_total [1-9]/m);
   }));

@@ -16,6 +16,7 @@ const freeBytesSufficient = 10 * 1024 * 1024 * 1024;
 /** A node reserves descriptors for files and peers. A lower limit leaves room for fewer than 100 clients. */
 const descriptorsMin = 256;
 const descriptorsShareMax = 0.8;
+const openPercentMax = 90;
 
 type NodeMachine = readonly [id: number, machine: MachineReport];
 
@@ -34,6 +35,7 @@ export function resourceFindings(examination: Examination): readonly Finding[] {
       descriptorsFinding(examination, group),
     ),
     ...machines.flatMap((each) => budgetFindings(examination, each)),
+    ...machines.flatMap((each) => openItemFindings(examination, each)),
   ];
 }
 
@@ -121,6 +123,16 @@ function budgetFindings(examination: Examination, [id, { work }]: NodeMachine): 
   const message =
     `large requests waited for memory on node ${id}, whose budget is ${sizeText(work.limit_bytes)}, and ${client} took ` +
     `${percent}% of what was used in the last 5 to 10 minutes: send fewer large requests at once, or raise the memory limit`;
+  const command = restartCommandWith(examination, id, "--memory-limit SIZE");
+  return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, command }];
+}
+
+function openItemFindings(examination: Examination, [id, { work }]: NodeMachine): readonly Finding[] {
+  const percent = Math.min(100, work?.open_percent ?? 0);
+  if (percent < openPercentMax) return [];
+  const message =
+    `connections, streams and watches take ${percent}% of their memory on node ${id}, and further ones are refused at the ` +
+    "limit: close those that are unused, or raise the memory limit";
   const command = restartCommandWith(examination, id, "--memory-limit SIZE");
   return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, command }];
 }

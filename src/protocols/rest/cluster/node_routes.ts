@@ -116,5 +116,6 @@ function workJson(memory: MemoryBudget): NonNullable<Json<"machine">["work"]> {
     limit_bytes: Math.floor(memory.bytesMax),
     waits,
     largest: largest && { ...partsOfOwner(largest.owner), percent: Math.round(100 * largest.share) },
+    open_percent: Math.floor((100 * memory.holdings.bytes) / Math.max(1, memory.holdings.limits.sharedBytesMax)),
   };
 }
