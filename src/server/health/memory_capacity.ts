@@ -65,6 +65,8 @@ export class MemoryCapacity {
   private uncachedBytesMin = 0;
   /** The connections, streams and watches at that collection. */
   private collectedHeldBytes = 0;
+  /** The latest resident memory besides the cache and those items. It includes garbage. */
+  private sampledBytes = 0;
   /** The most that the keys, the history and the stored responses took since the last forced collection. */
   private storedBytesMax = 0;
   /** What groups have released since the last collection for that reason. */
@@ -234,16 +236,20 @@ export class MemoryCapacity {
     return this.work.holdings?.bytes ?? 0;
   }
 
-  /** The process is measured only near its limit. Until then, an estimate can refuse an item, but closes no connection. */
+  /**
+   * Only a collection shows the live memory, and runs only near the limit. Until then, two upper bounds can refuse an item, but
+   * close no connection. An idle runtime is small, so room remains for its growth under load.
+   */
   private limitHoldings(): void {
-    const { limitBytes: limit } = this;
+    const { node, limitBytes: limit } = this;
     const { admitted, kept, min, tolerated } = holdingShares;
-    const estimatedBytes = runtimeBytes + residentFactor * totalOf(this.node, storedBytesOf);
-    const measuredBytes = Math.max(0, this.uncachedBytesMin - this.collectedHeldBytes);
+    const liveBytes = Math.max(0, this.uncachedBytesMin - this.collectedHeldBytes);
+    const estimatedBytes = runtimeBytes + residentFactor * totalOf(node, storedBytesOf);
+    const otherBytes = Math.max(runtimeBytes, liveBytes, Math.min(estimatedBytes, this.sampledBytes));
     this.work.holdings?.setLimits({
       memoryLimitBytes: limit,
-      sharedBytesMax: Math.max(min * limit, admitted * limit - Math.max(estimatedBytes, measuredBytes)),
-      keptBytesMax: Math.max(tolerated * limit, kept * limit - measuredBytes),
+      sharedBytesMax: Math.max(min * limit, admitted * limit - otherBytes),
+      keptBytesMax: Math.max(tolerated * limit, kept * limit - liveBytes),
     });
   }
 
@@ -279,6 +285,7 @@ export class MemoryCapacity {
     const storedBytes = totalOf(node, storedBytesOf);
     this.uncachedBytesMin = Math.min(this.uncachedBytesMin, residentBytes - cachedBytes);
     this.collectedBytes = Math.min(this.collectedBytes, residentBytes - cachedBytes);
+    this.sampledBytes = residentBytes - cachedBytes - this.heldBytes;
     this.storedBytesMax = Math.max(this.storedBytesMax, storedBytes);
     return {
       limitBytes,
