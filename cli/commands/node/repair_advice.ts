@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { proa, ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { identityForRepair, restorableFiles } from "../../../src/recovery/local_repair.ts";
-import { directoryInUse, incompleteMarks, isDamage } from "../../../src/storage/mod.ts";
+import { directoryInUse, encodeIdentity, identityFile, incompleteMarks, isDamage } from "../../../src/storage/mod.ts";
 import type { Context } from "../../context.ts";
 import { repairHint } from "./corrupt_data.ts";
 import { type Addresses, knownPeers, peersIn } from "./known_peers.ts";
@@ -19,7 +19,9 @@ export function withRepairAdvice(error: unknown, data: string, context: Context,
   if (unlessFailed(() => directoryInUse(location)) === true) return error;
   const identity = unlessFailed(() => identityForRepair(location));
   if (identity === null) return error;
-  const files = restorableFiles(location).join(" and ");
+  const files = restorableFiles(location)
+    .map((name) => (name === identityFile ? `${name}, which held ${encodeIdentity(identity).trim()},` : name))
+    .join(" and ");
   const command = proa`node repair --data ${directory}`;
   if (files !== "")
     return error.with({ hint: [`put back the lost or corrupt ${files} from the node's own data: `, command] });
