@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { freePorts } from "../test/helpers/free_port.ts";
-import { IdleClient, idleKinds, openMany } from "./bulk_load/idle_kinds.ts";
+import { IdleClient, idleKinds, openMany } from "../test/helpers/idle_clients.ts";
 import { bytesOf, host, withLink } from "./bulk_load/link.ts";
 import { isolatedEnvironment } from "./bulk_load/node_process.ts";
 import { retry } from "./bulk_load/retry.ts";

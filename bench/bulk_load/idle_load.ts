@@ -1,7 +1,7 @@
 /** Opens one kind of idle item on every node until it is refused, and keeps the items open for a while. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "./cluster.ts";
-import { IdleClient, idleKinds, openMany } from "./idle_kinds.ts";
+import { IdleClient, idleKinds, openMany } from "../../test/helpers/idle_clients.ts";
 import { within } from "./link.ts";
 
 const heldMs = 15_000;

@@ -1,6 +1,6 @@
 /** The executable derives the room for idle clients from its memory limit. */
 import { expect, test } from "bun:test";
-import { IdleClient, idleKinds, openMany } from "../../bench/bulk_load/idle_kinds.ts";
+import { IdleClient, idleKinds, openMany } from "../helpers/idle_clients.ts";
 import { withEmbedded } from "../cluster/embedded_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 

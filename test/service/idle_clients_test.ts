@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { IdleClient, idleKinds, openMany } from "../../bench/bulk_load/idle_kinds.ts";
+import { IdleClient, idleKinds, openMany } from "../helpers/idle_clients.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { Holdings } from "../../src/lib/memory/mod.ts";
 import { resetOutput } from "../../src/net/http/output_buffers.ts";

@@ -7,13 +7,16 @@ import { GrpcClient } from "../../cli/import/grpc_client.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { prefixEnd } from "../../src/lib/key_order.ts";
 import { decodeMessage, encodeMessage } from "../../src/protocols/etcd/proto/binary.ts";
-import { LeaderRequest } from "../../src/protocols/etcd/proto/cluster_messages.ts";
+import { LeaderRequest, LeaseKeepAliveRequest } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { decodeError, decodeResponse, writeChanges, writeRequestHeader } from "../../src/wire/mod.ts";
-import { methods } from "./etcd_calls.ts";
-import { host, type Identity, type Ports } from "./link.ts";
+import { PutRequest, WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 
+type Ports = Readonly<Record<"service" | "etcd", number>>;
+/** The files with which a user connects to a secure cluster. */
+type Identity = Readonly<Record<"ca" | "cert" | "key", string>>;
 type OpenOne = () => Promise<unknown>;
 
+const host = "127.0.0.1";
 /** Below the limit of an HTTP/2 connection. */
 const streamsPerConnection = 2000;
 
@@ -26,16 +29,17 @@ export const idleKinds: Readonly<Record<string, (client: IdleClient) => OpenOne 
     const body = JSON.stringify({ create_request: { key: btoa(client.newPrefix()) } });
     return client.request("etcd", "POST /v3/watch", { body });
   },
-  "grpc-connections": (client) => async () => (await client.grpc()).call(methods.status.grpcPath, new Uint8Array(0)),
+  "grpc-connections": (client) => async () =>
+    (await client.grpc()).call("/etcdserverpb.Maintenance/Status", new Uint8Array(0)),
   "grpc-watches": async (client) => watchStream(client, await client.grpc()),
   "grpc-streams": (client) => onConnections(client, (grpc) => watchStream(client, grpc)()),
   "grpc-renewals": (client) => {
-    const request = encodeMessage(methods.renew.request, { ID: 1 });
-    return onConnections(client, (grpc) => openStream(grpc, methods.renew.grpcPath)(request));
+    const request = encodeMessage(LeaseKeepAliveRequest, { ID: 1 });
+    return onConnections(client, (grpc) => openStream(grpc, "/etcdserverpb.Lease/LeaseKeepAlive")(request));
   },
   async "grpc-observers"(client) {
-    const leader = encodeMessage(methods.put.request, { key: Buffer.from("idle-election/1") });
-    await (await client.grpc()).call(methods.put.grpcPath, leader);
+    const leader = encodeMessage(PutRequest, { key: Buffer.from("idle-election/1") });
+    await (await client.grpc()).call("/etcdserverpb.KV/Put", leader);
     const request = encodeMessage(LeaderRequest, { name: Buffer.from("idle-election") });
     return onConnections(client, (grpc) => openStream(grpc, "/v3electionpb.Election/Observe")(request));
   },
@@ -152,12 +156,11 @@ function onConnections(client: IdleClient, open: (grpc: GrpcClient) => Promise<u
 }
 
 function watchStream(client: IdleClient, grpc: GrpcClient): OpenOne {
-  const { grpcPath, request, response } = methods.watch;
-  const send = openStream(grpc, grpcPath);
+  const send = openStream(grpc, "/etcdserverpb.Watch/Watch");
   return async () => {
     const key = Buffer.from(client.newPrefix());
     const create = { create_request: { key, range_end: prefixEnd(key) } };
-    const { canceled, cancel_reason } = decodeMessage(response, await send(encodeMessage(request, create as never)));
+    const { canceled, cancel_reason } = decodeMessage(WatchResponse, await send(encodeMessage(WatchRequest, create)));
     if (canceled) throw new Error(cancel_reason);
   };
 }
