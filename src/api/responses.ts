@@ -366,7 +366,9 @@ export const machine = z.object({
         .object({ user: text.nullable(), address: text.nullable(), percent: number })
         .nullable()
         .describe("the user, or else the address, that has held the most memory in that time"),
-      open_percent: number.optional().describe("how much of their room the connections, streams and watches take"),
+      open_percent: number
+        .optional()
+        .describe("how much of their room the connections, streams and watches take, if at least half"),
     })
     .optional()
     .describe("the memory budget for work in flight; only for root"),

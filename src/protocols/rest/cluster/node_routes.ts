@@ -111,11 +111,12 @@ async function describeMachine(
 
 function workJson(memory: MemoryBudget): NonNullable<Json<"machine">["work"]> {
   const { waits, largest } = memory.recentUse();
+  const openPercent = Math.floor((100 * memory.holdings.bytes) / Math.max(1, memory.holdings.limits.sharedBytesMax));
   return {
     used_bytes: memory.usedBytes,
     limit_bytes: Math.floor(memory.bytesMax),
     waits,
     largest: largest && { ...partsOfOwner(largest.owner), percent: Math.round(100 * largest.share) },
-    open_percent: Math.floor((100 * memory.holdings.bytes) / Math.max(1, memory.holdings.limits.sharedBytesMax)),
+    ...(openPercent >= 50 && { open_percent: openPercent }),
   };
 }
