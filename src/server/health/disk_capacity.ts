@@ -40,7 +40,9 @@ export class DiskCapacity {
   constructor(
     private readonly node: Pick<Node, "id" | "hostedGroups" | "snapshottingGroups" | "storeOf" | "compactLog">,
     private readonly resources: DiskResources,
-  ) {}
+  ) {
+    resources.cache.measureSpareDisk = () => this.roomForCopies(resources.disk.measure("segments"));
+  }
 
   /** The most history of a group at which the alarm clears. */
   get historyBytesMax(): number {
@@ -98,12 +100,16 @@ export class DiskCapacity {
     const [fullest] = volumes.toSorted((a, b) => spareBytesOf(a) - spareBytesOf(b));
     if (fullest === undefined) return null;
     const segments = volumes.find(({ folder }) => folder === "segments") ?? null;
-    cache.spareDiskBytes = bytesForNewFiles(segments) - totalOf(this.node, checkpointCost) - logRoomBytes;
+    cache.spareDiskBytes = this.roomForCopies(segments);
     const placeOf = ({ folder }: typeof fullest): string => (folder === "" ? "" : ` for its ${folder}`);
     let alarm = this.checkBytes(fullest, placeOf(fullest));
     for (const volume of volumes) alarm ??= this.checkInodes(volume, placeOf(volume));
     this.historyLimit = alarm && (this.historyLimit ?? new DiskHistoryLimit());
     return alarm && { ...alarm, history_suffices: this.limitHistory(volumes) };
+  }
+
+  private roomForCopies(segments: Volume | null): number {
+    return bytesForNewFiles(segments) - totalOf(this.node, checkpointCost) - logRoomBytes;
   }
 
   /** Returns whether dropping history can clear the disk alarm. */

@@ -17,6 +17,8 @@ const overflowFactor = 1.2;
 export class ValueCache implements Waiting {
   /** The disk space that remains if every group takes a checkpoint. Copies of values must fit into it. */
   spareDiskBytes = Infinity;
+  /** Measures {@link spareDiskBytes} now. */
+  measureSpareDisk: () => number = () => Infinity;
   /** The size of the large values in memory. Below feature level 7 they cannot be evicted. */
   bytes = 0;
   /** Reads of large values since the start. `corrupt` counts failed checks. */

@@ -237,6 +237,19 @@ test("on a full disk, neither the reclaimer nor an eviction writes a value", () 
   expect(reclaimed()).toBeGreaterThan(0);
 });
 
+test("the reclaimer writes no value to a disk that was filled after the last measurement", () => {
+  const machine = new Machine().fill(2000, 100);
+  const { subject } = machine;
+  subject.checkpoint();
+  machine.measure();
+  const { bytes } = subject.segments;
+  machine.diskBytes = bytes + mebibyte;
+  for (let at = 0; at < 2000; at++) if (at % 4 !== 0) subject.apply(del(`key/${at}`));
+  subject.apply(compact(subject.store.revision));
+  subject.reclaim();
+  expect(subject.segments.bytes).toBe(bytes);
+});
+
 test("garbage that cannot be reclaimed starts one snapshot on a nearly full disk, and no further one", () => {
   const machine = new Machine().fill(1, 100);
   machine.subject.segments.append("values", new Uint8Array(17 * mebibyte));
