@@ -47,37 +47,38 @@ export function newConnectionLimit(
   options: ConnectionLimitOptions,
 ): ConnectionLimit & { readonly output: OutputBudget } {
   const { node, clock, logger, spareDescriptors, access } = options;
-  const counts = { closed: 0, refused: 0 };
-  let loggedAt = -Infinity;
+  const closed = { descriptors: 0, memory: 0, slow: 0 };
+  let refused = 0;
   const share = Number.isFinite(spareDescriptors) ? Math.floor(spareDescriptors * reserveShare) : 0;
   const reserveSize = (): number => Math.max(share, reserveForPeer * (node.servers.length - 1));
   const connectionsMax = (): number => {
     const kept = descriptorsForFiles + descriptorsForUnknown + descriptorsForPeer * (node.servers.length - 1);
     return Math.max(connectionsMin, spareDescriptors - kept - reserveSize());
   };
-  const log = (): void => {
-    if (clock.now() < loggedAt + warningIntervalMs) return;
-    loggedAt = clock.now();
+  const logDescriptors = throttled(clock, () => {
     const reason =
       "the other file descriptors are kept for files and peers: raise the limit (ulimit -n) to serve more clients";
-    logger.log("warn", "client connection limit reached", { connections: connectionsMax(), ...counts, reason });
-  };
-  const { holdings } = options.memory;
-  const shortOfMemory = { closed: 0, loggedAt: -Infinity };
-  const logMemory = (holdings.onRefusal = (): void => {
-    if (clock.now() < shortOfMemory.loggedAt + warningIntervalMs) return;
-    shortOfMemory.loggedAt = clock.now();
-    const reason = "connections, streams and watches have used up their memory: raise the memory limit to serve more";
-    const { bytes, refusals: refused } = holdings;
-    logger.log("warn", "client memory limit reached", { bytes, closed: shortOfMemory.closed, refused, reason });
+    logger.log("warn", "client connection limit reached", {
+      connections: connectionsMax(),
+      closed: closed.descriptors,
+      refused,
+      reason,
+    });
   });
-  const slow = { closed: 0, loggedAt: -Infinity };
+  const { holdings } = options.memory;
+  const logMemory = throttled(clock, () => {
+    const reason = "connections, streams and watches have used up their memory: raise the memory limit to serve more";
+    const { bytes, refusals } = holdings;
+    logger.log("warn", "client memory limit reached", { bytes, closed: closed.memory, refused: refusals, reason });
+  });
+  holdings.onRefusal = logMemory;
+  const logSlow = throttled(clock, () =>
+    logger.log("warn", "closing slow clients", { closed: closed.slow, reason: "too much output is unread" }),
+  );
   const output = new OutputBudget(
     () => {
-      slow.closed++;
-      if (clock.now() < slow.loggedAt + warningIntervalMs) return;
-      slow.loggedAt = clock.now();
-      logger.log("warn", "closing slow clients", { closed: slow.closed, reason: "too much output is unread" });
+      closed.slow++;
+      logSlow();
     },
     outputLimitsFor(options.memory.bytesMax),
     options.memory,
@@ -92,8 +93,8 @@ export function newConnectionLimit(
     rejectionResponse(shortage) {
       if (shortage === "memory")
         return errorResponse({ node, group: groupZero }, holdings.refuse("accept the connection"));
-      counts.refused++;
-      log();
+      refused++;
+      logDescriptors();
       return errorResponse(
         { node, group: groupZero },
         new ProaError(
@@ -106,12 +107,23 @@ export function newConnectionLimit(
         ),
       );
     },
-    onEvicted: (closed, largest) =>
-      logger.log("warn", "closing clients", { closed, largest, reason: "the process is near its memory limit" }),
+    onEvicted: (count, largest) =>
+      logger.log("warn", "closing clients", { closed: count, largest, reason: "the process is near its memory limit" }),
     onIdleClosed(shortage) {
-      (shortage === "memory" ? shortOfMemory : counts).closed++;
-      (shortage === "memory" ? logMemory : log)();
+      closed[shortage]++;
+      if (shortage === "memory") logMemory();
+      else logDescriptors();
     },
+  };
+}
+
+/** Skips the calls of `warn` within {@link warningIntervalMs} of the last one. */
+function throttled(clock: Clock, warn: () => void): () => void {
+  let warnedAt = -Infinity;
+  return () => {
+    if (clock.now() < warnedAt + warningIntervalMs) return;
+    warnedAt = clock.now();
+    warn();
   };
 }
 
