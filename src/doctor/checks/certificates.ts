@@ -4,7 +4,7 @@ import type { Finding, Severity } from "../finding.ts";
 import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
 import { nodesText } from "../../lib/phrases.ts";
-import { forShell, quoteAlways, quoteLine } from "../../lib/shell_quote.ts";
+import { forShell, optionWords, quoteAlways, quoteLine } from "../../lib/shell_quote.ts";
 
 const searchLog = forShell({ posix: "grep 'cannot renew'", windows: 'findstr /c:"cannot renew"' });
 
@@ -75,13 +75,12 @@ function clientFindings(
   return all
     .filter((one) => own.length !== 1 || one !== own[0])
     .map(({ serial, name, until }) => {
-      const user = name.startsWith("-") ? [`--for=${name}`] : ["--for", name];
       const issue = quoteLine([
         "proa",
         "context",
         "export",
         "FILE",
-        ...user,
+        ...optionWords("for", name),
         ...(isManaged ? [] : ["--ca-key", "CA_KEY"]),
       ]);
       const command = `${issue}${isManaged ? " on a host" : ""}, and import the file on the client with --replace`;
