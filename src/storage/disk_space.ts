@@ -125,7 +125,7 @@ export class DiskSpace {
   /** Creates the reserve if it is missing and fits into `spareBytes`. A failure is left for the next call. */
   ensureReserve(spareBytes: number): void {
     const bytes = this.reserveBytes();
-    if (spareBytes < bytes || sizeOf(this.reserve) >= bytes) return;
+    if (spareBytes < bytes || (orNull(() => sizeOf(this.reserve)) ?? bytes) >= bytes) return;
     // Zeros would take no space on a file system that compresses.
     orNull(() => writeFileSync(this.reserve, Buffer.alloc(bytes, randomBytes(256 * 1024)), { mode: 0o600 }));
   }

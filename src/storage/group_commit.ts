@@ -14,6 +14,7 @@ import type { ComparedBlocks, EntryRange, LogFile, RepairableLog } from "./repai
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalPreallocator } from "./wal_preallocator.ts";
 import { changesDisk } from "./write_rules.ts";
+import { orNull } from "../lib/system_errors.ts";
 
 /**
  * Larger writes are synced in the background: they come from many clients, which send more requests meanwhile. Bytes.
@@ -308,7 +309,9 @@ class FileSync {
   constructor(
     private readonly path: string,
     private readonly inBackground: (work: () => void) => void,
-  ) {}
+  ) {
+    orNull(() => this.open()); // a later change of the file's owner must not stop the node; the first use reports an error
+  }
 
   /**
    * Syncs in the background. Calls `done` when all earlier writes are durable or the sync fails. One sync at a time.

@@ -3,6 +3,7 @@
  * SQLite treat `wal_checkpoint(NOOP)` as a real checkpoint.
  */
 import { closeSync, openSync, readSync } from "node:fs";
+import { orNull } from "../lib/system_errors.ts";
 
 /**
  * The size of the pages in the write-ahead log that triggers a checkpoint. A checkpoint blocks the event loop: about
@@ -18,7 +19,8 @@ const smallWritesMax = 8;
 
 export class WalGauge {
   private unmeasuredWrites = 0;
-  private file: number | null = null;
+  /** Opened early if the file exists, so that a later change of its owner does not stop the node. */
+  private file: number | null;
   private readonly current = new Uint8Array(saltsBytes);
   private readonly found = new Uint8Array(saltsBytes);
   /** The offset of the salts in the last allowed frame. They match the header's if it was written since the last restart. */
@@ -31,6 +33,7 @@ export class WalGauge {
     const [headerBytes, frameHeaderBytes, saltsOffsetInFrame] = [32, 24, 8];
     const lastFrame = walBytesMax / pageBytes - 1;
     this.lastSaltsOffset = headerBytes + lastFrame * (frameHeaderBytes + pageBytes) + saltsOffsetInFrame;
+    this.file = orNull(() => openSync(path, "r"));
   }
 
   /** Whether the log has reached the frame limit. Call it after a write, when the file exists. */

@@ -26,6 +26,11 @@ test.skipIf(reason !== null)(
 
 /** Shrunk failures, and messages that the invariants do not prescribe. */
 const examples = {
+  "a node survives a change of its files' owner before its first write": [
+    "on a create plain 1 ada",
+    "on a install_service",
+    "on a rehearse_running foreign . 0",
+  ],
   "a sole voter does not start with unreadable certificates, or on a log that is outdated or needs a corrupt value": [
     "on a create init 1 ada",
     "on a rehearse unreadable pki",
