@@ -4,7 +4,8 @@ import { parseJoinToken } from "../../src/auth/join_token.ts";
 import { memberSubject } from "../../src/net/tls/member_certificate.ts";
 import { CertificatePolicy } from "../../src/server/managed/certificate_policy.ts";
 import { initializeCluster } from "../../src/server/managed/initialize.ts";
-import { ownCaller } from "../../src/service/access/access.ts";
+import { Access, ownCaller } from "../../src/service/access/access.ts";
+import { Caller } from "../../src/service/access/caller.ts";
 import { changeMembers } from "../../src/service/cluster/members.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { admitHost } from "../../src/service/join/admit.ts";
@@ -149,6 +150,22 @@ test("a certificate identifies a peer only with its id and cluster, and until it
     expect(verdicts("node", { clusterId: "restored" }).slice(0, 2)).toEqual([false, false]);
     await changeMembers(call, { request: { kind: "remove", id: 2 }, plan: false });
     expect(verdicts("node")).toEqual([false, false, false]);
+  }));
+
+test("a request that was admitted before the removal of its node is denied for that removal", () =>
+  withManagedNode(async ({ node, cryptography, call, ca }) => {
+    const { clusterId } = node;
+    const files = () => ({ ownCa: ca.cert, memberCas: null });
+    const { trust } = new CertificatePolicy(clusterId, () => node, files, cryptography);
+    const access = new Access({ ...call.context, trust });
+    const pair = cryptography.issue(ca.key, "node", memberSubject({ id: 2, clusterId }, []));
+    const certificate = cryptography.verify(pair, ca.cert);
+    const caller = new Caller("", { authorization: null, commonName: certificate.commonName, certificate });
+    const server = { id: 2, replicate: `127.0.0.1:${await freePort()}`, service: `127.0.0.1:${await freePort()}` };
+    await changeMembers(call, { request: { kind: "add", server }, plan: false });
+    expect(access.rightsOf(caller).message).toContain("no such user");
+    await changeMembers(call, { request: { kind: "remove", id: 2 }, plan: false });
+    expect(access.rightsOf(caller)).toMatchObject({ code: "UNAUTHORIZED", reason: "certificate_revoked" });
   }));
 
 test("only a forced rotation leaves out members, after a delay, and never half of the voters of a space", () => {

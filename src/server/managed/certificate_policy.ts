@@ -4,10 +4,11 @@ import type { ClientCertificate, ClientConnection } from "../../net/http/client_
 import { type MemberName, parseMemberName } from "../../net/tls/member_certificate.ts";
 import type { Node } from "../../store/groups/mod.ts";
 import { authorityIn, caRecord } from "../../service/join/join_records.ts";
-import { clientRejected, noCertificate } from "../../service/access/tls.ts";
-import { type CaFiles, CaTrust } from "../../service/access/ca_trust.ts";
+import { noCertificate } from "../../service/access/tls.ts";
+import { type CaFiles, CaTrust, removalReason } from "../../service/access/ca_trust.ts";
 import { hasCertificate } from "../../service/join/ca_adoption.ts";
 import type { Cryptography } from "../../service/join/cryptography.ts";
+import { clientRejected, newCertificateHint } from "../../service/access/access_errors.ts";
 
 export class CertificatePolicy {
   readonly trust: CaTrust;
@@ -41,13 +42,7 @@ export class CertificatePolicy {
     const member = certificate === null ? null : parseMemberName(certificate);
     const reason =
       certificate === null ? certificateError : ((member && this.checkMember(member)) ?? this.checkCa(certificate));
-    const hint = "use a current client certificate: see proa help context export";
-    if (reason !== null)
-      return clientRejected(
-        reason,
-        hint,
-        member !== null && this.isRemoved(member) ? "certificate_revoked" : undefined,
-      );
+    if (reason !== null) return this.trust.denyRemoved(certificate) ?? clientRejected(reason, newCertificateHint);
     const node = this.node();
     if (member !== null || node.rules(0).enabled || (certificate !== null && path === "/api/status")) return null;
     // Users are enabled by the entry that stores the CA. Until then this node cannot authorize; clients try another one.
@@ -77,8 +72,7 @@ export class CertificatePolicy {
   private checkMember(member: MemberName): string | null {
     const { id, clusterId } = member;
     if (clusterId !== this.clusterId) return `the certificate of node ${id} belongs to another cluster`;
-    // Compatibility (0.2.0): nodes recognize their removal by this text.
-    return this.isRemoved(member) ? `node ${id} was removed from the cluster, so its certificate is revoked` : null;
+    return this.isRemoved(member) ? removalReason(id) : null;
   }
 
   private isRemoved({ id, clusterId }: MemberName): boolean {

@@ -1,7 +1,7 @@
 /** The errors for a client that is not authenticated (401) or not authorized (403). */
 import type { MissingPermission } from "../../auth/permission_checks.ts";
 import type { Rules } from "../../auth/rules.ts";
-import { type Hint, proa, ProaError } from "../../lib/errors.ts";
+import { type ErrorReason, type Hint, proa, ProaError } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import { asRoot, type Denial, keyDenial, leaseDenial } from "./grant_hints.ts";
 import { displayKey } from "../../lib/key_text.ts";
@@ -11,6 +11,12 @@ const signInHint = "specify a user: --user NAME, or PROA_USER and PROA_PASSWORD;
 
 export function unauthorized(reason: string, hint: Hint = signInHint): ProaError {
   return new ProaError("UNAUTHORIZED", `Cannot serve the request: ${reason}`, { hint });
+}
+
+export const newCertificateHint = "use a current client certificate: see proa help context export";
+
+export function clientRejected(text: string, hint: string, reason: ErrorReason = "certificate_refused"): ProaError {
+  return new ProaError("UNAUTHORIZED", `Cannot serve this client: ${text}`, { hint, reason });
 }
 
 export const noUser = (): ProaError => unauthorized("authentication is required");

@@ -9,6 +9,11 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import type { Cryptography } from "../join/cryptography.ts";
 import { type Authority, authorityIn, caRecord, replacedKeyIds } from "../join/join_records.ts";
 import { type Credentials, hasPassword } from "./caller.ts";
+import { clientRejected, newCertificateHint } from "./access_errors.ts";
+
+/** Compatibility (0.2.0): nodes recognize their removal by this text. */
+export const removalReason = (id: number): string =>
+  `node ${id} was removed from the cluster, so its certificate is revoked`;
 
 /**
  * - `current`: issued by the newest CA that this node knows.
@@ -73,7 +78,13 @@ export class CaTrust {
     return this.checkRemoval(credentials) ?? this.authorize(credentials);
   }
 
-  /** The error for a connection of a removed member; null for any other connection. */
+  /** The denial of a client that presents the certificate of a removed member; null for any other client. */
+  denyRemoved(certificate: ClientCertificate | null | undefined): ProaError | null {
+    const member = certificate && this.isRemoved(certificate) ? parseMemberName(certificate) : null;
+    return member && clientRejected(removalReason(member.id), newCertificateHint, "certificate_revoked");
+  }
+
+  /** The retryable error for an open connection of a removed member; null for any other connection. */
   checkRemoval({ certificate }: Credentials): ProaError | null {
     if (certificate === undefined || !this.isRemoved(certificate)) return null;
     return new ProaError("NO_LEADER", "Cannot serve this connection: its certificate belongs to a removed node");

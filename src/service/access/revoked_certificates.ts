@@ -11,7 +11,7 @@ import type { Credentials } from "./caller.ts";
 import { certificateIds, revokedRecordPrefix } from "./certificate_records.ts";
 import { writeForwardedCertificates } from "./forwarded_certificates.ts";
 import type { NodeCertificates } from "./node_certificates.ts";
-import { clientRejected } from "./tls.ts";
+import { clientRejected } from "./access_errors.ts";
 
 export type PresentedCertificates = Pick<Credentials, "certificate" | "forwarded">;
 

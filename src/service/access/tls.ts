@@ -1,12 +1,13 @@
 /** The TLS checks of the service port, which run before a request is processed. */
 import type { Security } from "../../client/security.ts";
-import { ProaError, type ErrorReason } from "../../lib/errors.ts";
+import type { ProaError } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
 import type { Credentials } from "./caller.ts";
 import type { CaTrust } from "./ca_trust.ts";
 import type { CertificateProbe } from "./node_certificates.ts";
 import type { UsedCertificate } from "../../net/tls/node_tls.ts";
+import { clientRejected, newCertificateHint } from "./access_errors.ts";
 
 export interface ServiceTls {
   readonly listen: Listen;
@@ -67,12 +68,5 @@ export function checkRevocation(
 
 /** For a cluster with its own CA, where a certificate is the only credential while users are disabled. */
 export function noCertificate(): ProaError {
-  return clientRejected(
-    "a client certificate is required while users are disabled",
-    "use a current client certificate: see proa help context export",
-  );
-}
-
-export function clientRejected(text: string, hint: string, reason: ErrorReason = "certificate_refused"): ProaError {
-  return new ProaError("UNAUTHORIZED", `Cannot serve this client: ${text}`, { hint, reason });
+  return clientRejected("a client certificate is required while users are disabled", newCertificateHint);
 }
