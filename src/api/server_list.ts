@@ -29,6 +29,8 @@ export const portMax = 65_535;
 
 /** Reads a server list, in order of id. Throws a `ProaError` USAGE that names the element that is wrong. */
 export function parseServers(text: string): readonly ServerAddress[] {
+  // A password may contain separators, so an error about one element could quote a part of it.
+  if (/^[^:]*:.*@/s.test(text)) throw invalid("an address cannot have a user or a password");
   const elements = text.trim().split(/\s*[;\n]\s*/);
   if (elements.at(-1) === "") elements.pop(); // a semicolon may also end the list
   if (elements.length === 0) throw invalid("it is empty");

@@ -57,3 +57,12 @@ for (const [text, reason] of wrong) {
     expect(() => parseServers(text)).toThrow(reason);
   });
 }
+
+test("an error quotes no part of a password that contains a separator", () => {
+  for (const separator of [",", ";", " ; ", "\n", "@,"])
+    for (const start of ["1,", "1,https://", "2,h:1;1,", "1,h:1,", ""])
+      for (const head of ["qq", "777", "q".repeat(300)])
+        expect(() => parseServers(`${start}ada:${head}${separator}zz@h:4001`)).toThrow(
+          /^Cannot read the server list: an address cannot have a user or a password$/,
+        );
+});
