@@ -99,11 +99,11 @@ export class DiskSpace {
   /** Bytes in the log, in complete snapshots, and in snapshots that are being written. */
   usage(): { readonly log: number; readonly snapshots: number; readonly partialSnapshots: number } {
     const folder = join(this.directory, "snapshots");
-    const names = namesIn(folder);
+    const names = orNull(() => namesIn(folder)) ?? [];
     const total = (suffix: string): number =>
-      names.reduce((sum, name) => sum + (name.endsWith(suffix) ? sizeOf(join(folder, name)) : 0), 0);
+      names.reduce((sum, name) => sum + (name.endsWith(suffix) ? knownSizeOf(join(folder, name)) : 0), 0);
     const database = join(this.directory, databaseFile);
-    const log = sizeOf(database) + sizeOf(`${database}-wal`);
+    const log = knownSizeOf(database) + knownSizeOf(`${database}-wal`);
     return { log, snapshots: total(".snapshot"), partialSnapshots: total(".tmp") };
   }
 
@@ -116,10 +116,10 @@ export class DiskSpace {
 
   /** The same for a running node. It keeps a part for its next start, because another program may take what is freed. */
   shrinkReserveIfFull(): void {
-    const [size, kept] = [sizeOf(this.reserve), Math.floor(this.reserveBytes() * startupFraction)];
+    const [size, kept] = [knownSizeOf(this.reserve), Math.floor(this.reserveBytes() * startupFraction)];
     if (size <= kept || (this.measure()?.available ?? Infinity) >= size) return;
     // A copy-on-write file system may need space to truncate.
-    if (orNull(() => truncateSync(this.reserve, kept)) === null) this.releaseReserveIfFull();
+    if (orNull(() => truncateSync(this.reserve, kept)) === null) orNull(() => this.releaseReserveIfFull());
   }
 
   /** Creates the reserve if it is missing and fits into `spareBytes`. A failure is left for the next call. */
@@ -133,4 +133,9 @@ export class DiskSpace {
   private reserveBytes(): number {
     return Math.min(reserveBytesMax, Math.floor((this.measure()?.size ?? 0) / 8));
   }
+}
+
+/** 0 for a file that cannot be examined, as after a change of the directory's owner. The node's open files still work. */
+function knownSizeOf(path: string): number {
+  return orNull(() => sizeOf(path)) ?? 0;
 }
