@@ -12,8 +12,9 @@ export interface ParsedLine {
   readonly globals: GlobalInput;
 }
 
-/** The placeholders of keys, and of the names of locks, users, roles and contexts. */
-const namePlaceholders = ["key", "prefix", "end", "name", "role", "user"];
+const keyPlaceholders = ["key", "prefix", "end"];
+/** Also the names of locks, users, roles and contexts. */
+const namePlaceholders = [...keyPlaceholders, "name", "role", "user"];
 /** The placeholders of values and programs, which proa passes on without parsing them. */
 const contentPlaceholders = ["value", "text", "cmd", "command"];
 /** Variables that proa sets for the programs that it runs, and variables in which a secret belongs. */
@@ -34,17 +35,17 @@ export function misplacedSecrets(line: ParsedLine, env: Environment): readonly s
 
 /**
  * The valid command line `words` as a hint may print it. It lacks the password of `--user`, for which proa asks. Null if
- * another word may hold a secret, because the command would do something else with a mark in that place.
+ * a word other than a key may hold a secret, because the command would do something else with a mark in that place.
  */
 export function repeatableLine(words: readonly string[], line: ParsedLine | null): string | null {
-  const names = line === null ? [] : valuesOf(line, (placeholder) => namePlaceholders.includes(placeholder));
-  const isName = (word: string): boolean => names.includes(word) || names.includes(word.replace(/^--[\w-]+=/, ""));
+  const keys = line === null ? [] : valuesOf(line, (placeholder) => keyPlaceholders.includes(placeholder));
+  const isKey = (word: string): boolean => keys.includes(word) || keys.includes(word.replace(/^--[\w-]+=/, ""));
   const end = words.includes("--") ? words.indexOf("--") : words.length;
   const shown = words.map((word, at) =>
     at < end && (words[at - 1] === "--user" || word.startsWith("--user=")) ? word.replace(/:.*/s, "") : word,
   );
   const hidden = hideSecretArguments(shown);
-  return shown.every((word, at) => word === hidden[at] || isName(word)) ? `proa ${quoteLine(shown)}` : null;
+  return shown.every((word, at) => word === hidden[at] || isKey(word)) ? `proa ${quoteLine(shown)}` : null;
 }
 
 function valuesOf({ command, input }: ParsedLine, selects: (placeholder: string) => boolean): readonly unknown[] {

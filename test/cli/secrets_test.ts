@@ -81,6 +81,8 @@ test("a corrected command keeps its key, and never has a mark in place of a word
   );
   expect(await hintOf("set token=1 on")).toEndWith("put token=1 on\n");
   expect(await hintOf("set a password=pw")).toBe("the equivalent in proa is kv put\n");
+  for (const line of ["user shw", "user gant ada", "role ad", "context ues"])
+    expect(await hintOf(`${line} db://a:b@c/`)).toMatch(/^did you mean \w+\? See proa help/);
   expect(await hintOf("lock db://a:b@c/ true -q")).toContain("proa lock db://a:b@c/ -- true -q");
 });
 
@@ -94,10 +96,12 @@ test("NAME:PASSWORD in place of a name is not repeated", () =>
     }
   }));
 
-test("a node does not repeat the password in an address, a setting or the name of a space", () =>
+test("a node does not repeat the password in an address, a setting or the name of a space or role", () =>
   withSingleNode(async ({ client: { admin } }) => {
     const url = `http://ada:${password}@127.0.0.1:1`;
+    await admin.addUser({ name: "ada", password: null });
     const calls = [
+      admin.changeUser("ada", { revoke: [url] }),
       admin.space(url),
       admin.createSpace({ name: url }),
       admin.changeSettings({ history_age: url }),

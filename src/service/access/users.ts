@@ -189,7 +189,8 @@ export class PolicyChangeError extends ProaError {
 }
 
 function policyChangeError({ reason, name }: RulesRejection): ProaError {
-  const quoted = JSON.stringify(reason === "noUser" || reason === "noRole" ? withoutCredentials(name) : name);
+  const mayBeUnknown = reason === "noUser" || reason === "noRole" || reason === "lacksRole";
+  const quoted = JSON.stringify(mayBeUnknown ? withoutCredentials(name) : name);
   const reject = (detail: string, hint?: Hint, code: ProaError["code"] = "INVALID_REQUEST"): ProaError =>
     new PolicyChangeError(reason, code, `Cannot change users and roles: ${detail}`, { hint });
   switch (reason) {
