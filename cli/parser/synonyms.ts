@@ -150,7 +150,11 @@ const optionSynonyms = (): Readonly<Record<string, string>> => ({
 export function translateOptions(argv: readonly string[], { accepts, textOf }: LineChecks): string | null {
   // Other commands read the state at the time of --at, not the changes since then.
   const readsChanges = argv.includes("diff") || argv.includes("revert");
-  const known: Readonly<Record<string, string>> = { ...optionSynonyms(), ...(readsChanges && { "--since": "--at" }) };
+  const known: Readonly<Record<string, string>> = {
+    ...optionSynonyms(),
+    ...(readsChanges && { "--since": "--at" }),
+    ...(argv.includes("watch") && { "--rev": "--from" }),
+  };
   const line = argv.flatMap((text) => {
     const [name = ""] = text.split("=", 1);
     const replacement = Object.hasOwn(known, name) ? known[name] : undefined;

@@ -227,6 +227,7 @@ describe("shortcuts and the syntax of other tools", () => {
     ["get a --write-out=json", "get a --output=json"],
     ["--endpoint=h:1 get a", "--endpoints=h:1 get a"],
     ["get a --print-value-only", "get a"],
+    ["watch --prefix a --rev 2", "watch --prefix a --from 2"],
     ["kv get -recurse a", "kv get --prefix a"],
   ] as const) {
     test(`${line} suggests ${meant}`, () => {
