@@ -49,6 +49,9 @@ describe("a cluster with users", () => {
           "root can grant it through a new role: proa role add nobody-2 --user root && " +
           "proa role grant nobody-2 write b --user root && proa user grant nobody nobody-2 --user root",
       });
+      // The context of root may select the other space.
+      await send(url, "POST /v1/spaces", { headers: basic("root"), body: { name: "shop" } });
+      expect((await denial("reader")).hint).toEndWith("role grant reading write b --space default --user root");
     }));
 
   test("shows machine details only to root", () =>

@@ -6,16 +6,22 @@ import { percentEncode, utf8Text, isTypableKey } from "../../lib/key_text.ts";
 import { lockNameOf, lockPrefix } from "../../client/leases/lock_entries.ts";
 import { type HintPart, type Permission, proa } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
-import { defaultSpace, type KeyRange, type Right } from "../../wire/mod.ts";
+import type { KeyRange, Right } from "../../wire/mod.ts";
 import { operandWords } from "../../lib/shell_quote.ts";
 
 /** A permission on a key or a range. */
 export type KeyPermission = Exclude<MissingPermission, { kind: "root" }>;
 
-export interface Denial {
+/** What a hint needs to know of the cluster. */
+export interface DenialScope {
   readonly rules: Rules;
+  readonly space: string;
+  /** Whether there are spaces besides `default`. The context of root may then select another space. */
+  readonly hasSpaces: boolean;
+}
+
+export interface Denial extends DenialScope {
   readonly rights: Rights;
-  readonly space?: string;
   /** The first permission that the request would still lack with `rights`. */
   readonly missingWith?: (rights: Rights) => MissingPermission | null;
 }
@@ -32,7 +38,7 @@ const roundsMax = 12;
 
 /** For a request that lacks `first`. The hint also grants what the request lacks besides. */
 export function keyDenial(user: string, first: KeyPermission, denial: Denial): DenialDetail {
-  const { rights, missingWith, space = defaultSpace } = denial;
+  const { rights, missingWith, space } = denial;
   let grants: Right[] = [];
   let missing: MissingPermission | null = first;
   for (let round = 0; round < roundsMax && missing !== null && missing.kind !== "root"; round++) {
@@ -78,9 +84,9 @@ function readablePartHint(missing: KeyPermission, rights: Rights): readonly Hint
 export function leaseDenial(
   user: string,
   lease: { readonly id: number; readonly access: "read" | "write" },
-  denial: Omit<Denial, "rights">,
+  denial: DenialScope,
 ): DenialDetail {
-  const permission = { user, access: lease.access, space: denial.space ?? defaultSpace, lease: lease.id };
+  const permission = { user, access: lease.access, space: denial.space, lease: lease.id };
   return { permission, hint: grantHint(user, [[lease.access, "--lease", String(lease.id)]], denial) };
 }
 
@@ -175,10 +181,10 @@ function isTypable(text: string): boolean {
 function grantHint(
   user: string,
   grants: readonly (readonly string[])[],
-  { rules, space = defaultSpace }: Omit<Denial, "rights">,
+  { rules, space, hasSpaces }: DenialScope,
 ): readonly HintPart[] {
   const root = asRoot(rules);
-  const inSpace = space === defaultSpace ? [] : ["--space", space];
+  const inSpace = hasSpaces ? ["--space", space] : [];
   const grantTo = (role: string): readonly HintPart[] =>
     grants.flatMap((grant) => {
       const firstOption = grant.findIndex((word) => word.startsWith("--"));

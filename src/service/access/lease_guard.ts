@@ -87,7 +87,7 @@ export class LeaseGuard {
     for (const [id, keys] of uses.attached) {
       const isForeign = id !== newLease && firstUnwritable(leases, id, rights) !== null;
       if (isForeign && !keys.every((key) => isAttached(leases, id, key)))
-        throw foreignLeaseError(user, id, { rules: access.rules, rights, space });
+        throw foreignLeaseError(user, id, { ...access.denialScope(space), rights });
     }
     return { commands: group === groupZero ? asUser() : withDenials(body, uses, { leases, rights, space }), begin };
   }

@@ -67,14 +67,14 @@ function authorizeLeases(
   { node, access }: Dependencies,
   { group, body, caller = anonymousCaller }: ServiceRequest,
 ): Viewer | ProaError | null {
-  const { rules } = access;
-  if (!rules.enabled || !readsLeases(body)) return null;
+  if (!access.rules.enabled || !readsLeases(body)) return null;
   const space = spaceOf({ node, group });
   const rights = access.rightsOf(caller, space);
   if (!(rights instanceof Rights)) return rights;
   if (rights.mayReadAll) return null;
   const leases = node.leasesOf(group);
-  const deny = (id: number): ProaError => unreadableLease(caller.user ?? "", id, { rules, rights, space });
+  const deny = (id: number): ProaError =>
+    unreadableLease(caller.user ?? "", id, { ...access.denialScope(space), rights });
   const withHidden = [...listedLeases(body)].find((id) => hasHiddenKey(leases, id, rights));
   if (withHidden === undefined) return { leases, rights, deny, firstKey: null };
   const firstKey = requestsOnlyFirstKey(body) ? firstReadable(leases, withHidden, rights) : null;

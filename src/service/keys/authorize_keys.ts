@@ -13,7 +13,9 @@ export function authorizeKeys(call: Call, needed: readonly KeyPermission[]): Pro
     const rights = access.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
     const missing = needed.find((permission) => !isPermitted(rights, permission));
-    return missing === undefined ? null : forbidden(caller.user ?? "", missing, { rules: access.rules, rights, space });
+    return missing === undefined
+      ? null
+      : forbidden(caller.user ?? "", missing, { ...access.denialScope(space), rights });
   });
 }
 

@@ -24,7 +24,7 @@ export async function changeLease(call: Call, action: string, command: LeaseComm
   if (error.code !== "FORBIDDEN" || !("id" in command)) throw error;
   const { access, space } = call.context;
   const lease = { id: command.id, access: "write" } as const;
-  throw error.with(leaseDenial(call.caller.user ?? "", lease, { rules: access.rules, space }));
+  throw error.with(leaseDenial(call.caller.user ?? "", lease, access.denialScope(space)));
 }
 
 /** Reads a lease with one page of its keys. */
