@@ -24,6 +24,7 @@ test.skipIf(browserIsMissing !== null)(
         await revertsAfterPreview(page, root, revision);
         await filtersChanges(page, root, host);
       });
+      await namesItsTarget(page, root, host);
     });
   }),
 );
@@ -193,6 +194,19 @@ async function filtersChanges(page: Page, root: Client, host: LocalHost): Promis
   await page.getByRole("button", { name: `Revert revision ${revisions[0]}…` }).click();
   await host.ok(await page.getByText("proa kv revert").innerText());
   expect((await root.get(key))?.text).toBe("28");
+}
+
+/** The current context selects another space, and has no credentials. */
+async function namesItsTarget(page: Page, root: Client, host: LocalHost): Promise<void> {
+  await host.ok("proa space create shop && proa context export | proa context import - --name shown");
+  await host.ok(`proa context add other --use -e ${host.service} --space shop`);
+  await root.put("target", "old");
+  const { revision } = await root.put("target", "new");
+  await withUi(page, host, { query: "?view=changes&key=target", flags: "--context shown" }, async () => {
+    await page.getByRole("button", { name: `Revert revision ${revision}…` }).click();
+    await host.ok(await page.getByText("proa kv revert --context shown --space default").innerText());
+  });
+  expect((await root.get("target"))?.text).toBe("old");
 }
 
 async function revisionsOn(page: Page): Promise<number[]> {

@@ -1,7 +1,10 @@
 /** The pure parts of the Changes view: its list, its diffs, its commands and the preview of a revert. */
 import { expect, test } from "bun:test";
+import { commands } from "../../cli/commands/index.ts";
+import { traitsOf } from "../../cli/parser/command.ts";
 import { differences, expectedOutcome, revert } from "../../src/client/keys/revert.ts";
 import { entriesOf, type HistoryPage, type Item, withNewer } from "../../src/ui/page/change_feed.ts";
+import { connectedLine } from "../../src/ui/page/connected_line.ts";
 import { kvCommand, revisionCommand } from "../../src/ui/page/key_commands.ts";
 import { valueDiff } from "../../src/ui/page/value_diff.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
@@ -63,7 +66,7 @@ test("a diff has a bounded number of bounded lines", () => {
 });
 
 test("a command quotes its key, and encodes a key that cannot be typed", () => {
-  const commands = [
+  const cases = [
     [{ prefix: "" }, "--prefix '' --rev 4 --until 5"],
     [{ prefix: "a b'$(c)" }, "--prefix 'a b'\\''$(c)' --rev 4 --until 5"],
     [{ prefix: "-a", space: "x" }, "--prefix=-a --rev 4 --until 5 --space x"],
@@ -71,12 +74,30 @@ test("a command quotes its key, and encodes a key that cannot be typed", () => {
     [{ key: "a\nb" }, "a%0Ab --rev 4 --until 5 --key-encoding percent"],
     [{ key: "--yes", space: "x" }, "--rev 4 --until 5 --space x -- --yes"],
   ] as const;
-  for (const [part, words] of commands) {
+  for (const [part, words] of cases) {
     const scope = { space: "default", key: null, prefix: "", ...part };
     expect(revisionCommand("revert", scope, 5)).toBe(`proa kv revert ${words}`);
     const others = [revisionCommand("diff", scope, 5), kvCommand("history", scope, optionWords("author", "-a b"))];
     for (const line of [`proa kv revert ${words}`, ...others])
       expect([line, commandProblem(line.slice("proa ".length))]).toEqual([line, null]);
+  }
+});
+
+test("a command names the page's cluster and space, and its key stays the same", () => {
+  const connected = (line: string, hasSpaces = true) => connectedLine(line, { flags: ["--context", "c"], hasSpaces });
+  for (const key of ["a", "it's proa kv get --space x", "--space", "a -e b"]) {
+    const line = revisionCommand("revert", { space: "default", key, prefix: "" }, 5);
+    expect(connected(line)).toBe(line.replace("revert", "revert --context c --space default"));
+  }
+  expect(connected("proa locks --space x")).toBe("proa locks --context c --space x");
+  expect(connected("proa locks", false)).toBe("proa locks --context c");
+  expect(connected("proa node stop, then proa cluster remove 3")).toBe(
+    "proa node stop, then proa cluster remove --context c 3",
+  );
+  for (const command of commands) {
+    const line = connected(`proa ${command.path.join(" ")}`);
+    if (line.includes("--context")) expect([line, traitsOf(command).connects]).toEqual([line, true]);
+    if (line.includes("--space")) expect([line, command.inSpace]).toEqual([line, true]);
   }
 });
 

@@ -23,6 +23,8 @@ export interface GatewayOptions {
   readonly demoSecret: string | null;
   /** The user's client certificate, for the page's check of its expiry. */
   readonly certificate: () => Promise<Examination["ownCertificate"]>;
+  /** The flags with which the commands that the page prints reach this cluster. They hold no secret. */
+  readonly flags: readonly string[];
   /** Called when a browser has exchanged the ticket for a session. */
   readonly onSignIn: () => void;
 }
@@ -92,7 +94,7 @@ export class Gateway {
     if (method === "POST" && target === "/session") return this.signIn(headers.get("x-proa-ticket") ?? "");
     if (!isSameSecret(headers.get("x-proa-session") ?? "", this.session)) throw notSignedIn();
     if (method === "GET" && target === "/session")
-      return jsonResponse({ certificate: await this.options.certificate() });
+      return jsonResponse({ certificate: await this.options.certificate(), flags: this.options.flags });
     return this.forward(request, target);
   }
 

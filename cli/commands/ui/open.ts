@@ -1,4 +1,5 @@
 /** Implements `proa ui`: opens the address of a responding node, or of a gateway that holds the credentials. */
+import { connectionFlags } from "../../client/connection_options.ts";
 import { stoppedNodeHint } from "../../client/stopped_node.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -33,7 +34,10 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
   if (first !== undefined && (port !== undefined || (isSecure && isInteractive))) {
     const isDemo = demo !== null && endpoints.every((endpoint) => demoServices.includes(endpoint));
     const demoSecret = isDemo ? ensureSecret(demo.layout.faultsDirectory) : null;
-    const options = { connection: { endpoints, security, authorization }, port: port ?? 0, print, demoSecret };
+    // The page names its own space.
+    const ownFlags = connectionFlags(context).filter(([flag]) => flag !== "--space");
+    const flags = dir === undefined ? ownFlags.flat() : ["--endpoints", endpoints.join(",")];
+    const options = { connection: { endpoints, security, authorization }, port: port ?? 0, print, demoSecret, flags };
     return (await import("./serve.ts")).serveDashboard(options, context);
   }
   const quick = await firstResponding(endpoints, security, responseTimeoutMs);

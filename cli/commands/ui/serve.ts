@@ -22,10 +22,11 @@ export interface ServeOptions {
   readonly port: number;
   readonly print: boolean;
   readonly demoSecret: string | null;
+  readonly flags: readonly string[];
 }
 
 export async function serveDashboard(
-  { connection, port, print, demoSecret }: ServeOptions,
+  { connection, port, print, demoSecret, flags }: ServeOptions,
   context: Context,
 ): Promise<void> {
   const { output, runtime, env } = context;
@@ -39,6 +40,7 @@ export async function serveDashboard(
       output.note(problemText(problem, context)),
     ),
     demoSecret,
+    flags,
     certificate: () => ownCertificateOf(current(), context),
     onSignIn() {
       redirect?.remove();

@@ -1,10 +1,23 @@
 /** A shell command that a click copies to the clipboard. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
+import { base, homeUrl } from "./api.ts";
+import { connectedLine } from "./connected_line.ts";
+import { gatewayFlags, isGateway } from "./gateway.ts";
+import { spaces } from "./spaces.ts";
 
 const copied = signal<string | null>(null);
 
-export function CommandLine({ text }: { readonly text: string }): JSX.Element {
+/** `runsElsewhere` marks a command for a host of the cluster, which has its own context. */
+export function CommandLine({
+  text: line,
+  runsElsewhere = false,
+}: {
+  readonly text: string;
+  readonly runsElsewhere?: boolean | undefined;
+}): JSX.Element {
+  const flags = isGateway ? gatewayFlags.value : ["--endpoints", base.value || homeUrl];
+  const text = runsElsewhere ? line : connectedLine(line, { flags, hasSpaces: spaces.value.length > 1 });
   const copy = async (): Promise<void> => {
     // Browsers allow clipboard access only over HTTPS or on localhost.
     await navigator.clipboard.writeText(text).catch(() => undefined);

@@ -45,12 +45,12 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
     <>
       <ul class="findings">
         <li>{named(summaryText(examination.view, findings))}.</li>
-        {findings.map(({ severity, check, message, command }, at) => (
+        {findings.map(({ severity, check, message, command, runsElsewhere }, at) => (
           <li key={at} data-check={check}>
             <b class={classes[severity]}>{severity}</b>
             <div>
               <p>{named(texts.capitalize(message))}.</p>
-              <CommandLine text={command} />
+              <CommandLine text={command} runsElsewhere={runsElsewhere} />
             </div>
           </li>
         ))}

@@ -6,6 +6,9 @@ export const isGateway = document.body.hasAttribute("data-gateway");
 /** Why `proa ui` or the cluster rejects the page, if no password form can help; null while its requests succeed. */
 export const gatewayRejection = signal<string | null>(null);
 
+/** The connection flags of `proa ui`, for the commands that the page prints. */
+export const gatewayFlags = signal<readonly string[]>([]);
+
 /** Storage belongs to one port, unlike cookies. All tabs share it, so that a link to a key opens in a new tab. */
 const storageKey = "proa.gateway";
 
@@ -14,11 +17,24 @@ let ownSession = "";
 
 /** Signs in with the ticket in the URL: now, when a link is pasted into this tab, and when another tab signs in. */
 export function joinGateway(): Promise<void> {
-  addEventListener("hashchange", () => void redeemTicket());
+  addEventListener("hashchange", () => void redeemTicket().then(readFlags));
   window.addEventListener("storage", ({ key }) => {
-    if (key === storageKey) gatewayRejection.value = null;
+    if (key !== storageKey) return;
+    gatewayRejection.value = null;
+    void readFlags();
   });
-  return redeemTicket();
+  return redeemTicket().then(readFlags);
+}
+
+/** Another `proa ui` may have taken the port since the last sign-in. */
+async function readFlags(): Promise<void> {
+  if (!isGateway) return;
+  try {
+    const response = await fetch("/session", { headers: gatewayHeaders() });
+    if (response.ok) gatewayFlags.value = ((await response.json()) as { readonly flags: readonly string[] }).flags;
+  } catch {
+    // The next request shows that `proa ui` has stopped.
+  }
 }
 
 /** Exchanges the ticket for a session, and removes the ticket from the address bar. */

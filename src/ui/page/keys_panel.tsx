@@ -14,6 +14,7 @@ import { Link } from "./link.tsx";
 import { navigate, pastTime, selectedKey, selectedPrefix, space } from "./location.ts";
 import { PastNotice, TimeField } from "./time_field.tsx";
 import { latest, staleness, view } from "./state.ts";
+import { CommandLine } from "./command_line.tsx";
 import { duration, integer, plural, spaceFlag } from "./texts.ts";
 
 const rowHeight = 28;
@@ -88,7 +89,7 @@ export function KeysPanel(): JSX.Element {
           <p>The store is empty. Put the first key:</p>
           <KeyForm />
           <p class="dim small">
-            or in a shell <code class="command">proa kv put{spaceFlag(space.value)} greeting hello</code>
+            or in a shell <CommandLine text={`proa kv put${spaceFlag(space.value)} greeting hello`} />
           </p>
         </div>
       ) : (
