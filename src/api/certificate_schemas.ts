@@ -17,7 +17,9 @@ export const clientCertificates = z.strictObject({
   expiring: z
     .array(clientCertificate)
     .optional()
-    .describe("the certificates without a successor, from 30 days before their expiry to 7 days after it"),
+    .describe(
+      "the certificates without a successor, from 30 days before their expiry to 7 days after it; they expire with their CA at the latest",
+    ),
 });
 
 export const revokedCertificate = clientCertificate.extend({
@@ -29,6 +31,10 @@ export const revokedCertificate = clientCertificate.extend({
         .describe("whether the user can sign in with a password; null for an unknown user"),
       certificates: z.array(text).describe("the serial numbers of the user's valid certificates in the list"),
       anonymous: z.boolean().describe("whether this node serves clients without any credentials"),
+      trusted_issuer: z
+        .boolean()
+        .nullable()
+        .describe("whether the given certificates lead to a CA that this node trusts; null for a serial number"),
     })
     .optional()
     .describe("absent on nodes of 0.5.0"),

@@ -1,18 +1,26 @@
 /** Decides which client certificates have a successor, for the nodes and the doctor. */
 
+/** Times are in milliseconds since 1970. */
+interface Lifetime {
+  readonly name: string | null;
+  readonly validFrom?: number;
+  readonly expiresAt: number;
+  /** Whether the certificate may belong to another cluster. */
+  readonly isUnverified?: boolean;
+}
+
 /** Certificates that expire together belong to different machines, and do not succeed each other. */
 const successorLeadMsMin = 86_400_000;
 
-/** The certificates whose user has none that lasts longer, the earliest expiry first. */
-export function lastOfEachUser<C extends { readonly name: string | null; readonly expiresAt: number }>(
-  certificates: readonly C[],
-  now: number,
-): readonly C[] {
-  const current = [...certificates].sort((a, b) => a.expiresAt - b.expiresAt);
-  const lastExpiries = new Map(current.map(({ name, expiresAt }) => [name, expiresAt]));
-  return current.filter(({ name, expiresAt }) => {
-    const last = lastExpiries.get(name) ?? expiresAt;
-    const isOutlived = expiresAt < now && now <= last;
-    return last < expiresAt + successorLeadMsMin && !isOutlived;
-  });
+/** The certificates whose user has none that takes over, the earliest expiry first. */
+export function lastOfEachUser<C extends Lifetime>(certificates: readonly C[], now: number): readonly C[] {
+  const sorted = [...certificates].sort((a, b) => a.expiresAt - b.expiresAt);
+  const byUser = Map.groupBy(sorted.toReversed(), ({ name }) => name);
+  return sorted.filter((one) => byUser.get(one.name)?.some((next) => succeeds(next, one, now)) !== true);
+}
+
+function succeeds(next: Lifetime, { expiresAt, isUnverified }: Lifetime, now: number): boolean {
+  if ((next.validFrom ?? 0) > Math.max(expiresAt, now)) return false;
+  if (next.isUnverified === true && isUnverified !== true) return false;
+  return next.expiresAt >= expiresAt + successorLeadMsMin || (expiresAt < now && now <= next.expiresAt);
 }

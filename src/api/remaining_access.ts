@@ -14,8 +14,13 @@ export function remainingAccessHints({
   // Compatibility (0.5.0): nodes do not report it.
   if (remaining === undefined)
     return ["this node's version does not report whether the user has a password or other certificates"];
-  const { password, certificates, anonymous } = remaining;
+  const { password, certificates, anonymous, trusted_issuer: isTrusted } = remaining;
   const hints: Hint[] = [];
+  if (isTrusted === false)
+    hints.push([
+      "the file does not lead to a CA that this node trusts; a certificate of another cluster stays valid there, so check the context: ",
+      proa`context ls`,
+    ]);
   if (anonymous)
     hints.push(
       "clients need no certificate, so the holder keeps full access; enable users, or require client certificates",

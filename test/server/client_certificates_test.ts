@@ -1,5 +1,6 @@
 /** The list of client certificates over time: expiry, its limits, and the renewals on a host. */
 import { expect, test } from "bun:test";
+import { remainingAccessHints } from "../../src/api/remaining_access.ts";
 import { parseSerial } from "../../src/net/tls/serial_number.ts";
 import { initializeCluster } from "../../src/server/managed/initialize.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
@@ -13,16 +14,23 @@ import { SimCryptography } from "../../src/sim/whole/certificates/cryptography.t
 import { withSingleNode } from "../cluster/single_node.ts";
 import { rejection } from "../helpers/errors.ts";
 
-function withCa(body): Promise<void> {
+const dayMs = 86_400_000;
+
+/** With `isManaged: false`, the CA belongs to the operator. */
+function withCa(body, { isManaged = true } = {}): Promise<void> {
   return withSingleNode(async ({ node, service: { context } }) => {
     const time = { now: 1_000_000 };
     const cryptography = new SimCryptography(() => time.now);
     const platform = { ...context.platform, wallTime: () => time.now, cryptography };
-    const call = { context: { ...context, platform }, caller: ownCaller, deadline: context.clock.now() + 60_000 };
     const ca = await cryptography.newAuthority("test");
-    await initializeCluster(node, ca, null, platform);
-    const issue = (commonName: string, lifetimeMs: number, signer = ca): Promise<string> => {
-      const validity = { from: new Date(0), until: new Date(time.now + lifetimeMs) };
+    const call = {
+      context: { ...context, platform, trustedCas: () => ca.cert },
+      caller: ownCaller,
+      deadline: context.clock.now() + 60_000,
+    };
+    if (isManaged) await initializeCluster(node, ca, null, platform);
+    const issue = (commonName: string, lifetimeMs: number, signer = ca, from = 0): Promise<string> => {
+      const validity = { from: new Date(from), until: new Date(time.now + lifetimeMs) };
       return cryptography.signPublicKey(signer, `key-of-${commonName}`, {
         kind: "client",
         subject: { commonName },
@@ -162,6 +170,7 @@ test("with the operator's CA, an unlisted number is accepted unless it points to
   const next = random.replace(/10FF$/, "1100");
   expect(["1001", "10", "0x4096", next].map(revokedBy)).toEqual(["1001", "10", "4096", next]);
   expect(["1700000000", "0x1700000000"].map(revokedBy)).toEqual(["1700000000,6553F100", "1700000000"]);
+  expect(() => revokedBy("B1".repeat(32))).toThrow("fingerprint");
   expect(() => revokedBy("4096")).toThrow("1000 of bob has it in decimal");
   expect(() => revokedBy(random.replace("7B", "B7"))).toThrow("resembles");
 });
@@ -198,7 +207,12 @@ test("a revocation names only the valid certificates of the same user", () =>
     ];
     time.now += 1001;
     const remainingAfter = async (serial: string) => (await revokeCertificate(call, { serial })).remaining_access;
-    expect(await remainingAfter(lost)).toEqual({ password: false, certificates: [kept], anonymous: false });
+    expect(await remainingAfter(lost)).toEqual({
+      password: false,
+      certificates: [kept],
+      anonymous: false,
+      trusted_issuer: null,
+    });
     expect((await remainingAfter(kept)).certificates).toEqual([]);
     expect((await remainingAfter("serial=01")).password).toBeNull();
   }));
@@ -211,7 +225,6 @@ test("a revocation says so if clients need no credentials", () =>
 
 test("a certificate is reported from 30 days before its expiry to 7 days after it, unless it has a successor", () =>
   withCa(async ({ node, time, call, issue }) => {
-    const dayMs = 86_400_000;
     const add = async (name: string, days: number, host?) =>
       (await addCertificate(call, await issue(name, days * dayMs), host)).serial;
     const expiring = async () => (await listCertificates(call)).expiring?.map(({ serial }) => serial) ?? [];
@@ -244,3 +257,33 @@ test("the serial number of the CA and a fingerprint revoke nothing", () =>
     expect(await list()).toEqual([]);
     await revokeCertificate(call, { serial: `serial=${"B1".repeat(20)}` });
   }));
+
+test("a certificate of an unknown CA, or one that begins too late, is no successor", () =>
+  withCa(
+    async ({ time, cryptography, call, ca, issue }) => {
+      const expiring = async () => (await listCertificates(call)).expiring.map(({ serial }) => serial);
+      const { serial } = await addCertificate(call, await issue("root", 5 * dayMs));
+      await addCertificate(call, await issue("root", 365 * dayMs, await cryptography.newAuthority("test")));
+      await addCertificate(call, await issue("root", 365 * dayMs, ca, time.now + 6 * dayMs));
+      expect(await expiring()).toEqual([serial]);
+      await addCertificate(call, await issue("root", 365 * dayMs, ca, time.now + 4 * dayMs));
+      expect(await expiring()).toEqual([]);
+    },
+    { isManaged: false },
+  ));
+
+test("with the operator's CA, a revocation warns unless the file leads to a trusted CA", () =>
+  withCa(
+    async ({ cryptography, call, ca, issue }) => {
+      const warns = async (certificate: string) =>
+        remainingAccessHints(await revokeCertificate(call, { certificate }))
+          .join()
+          .includes("another cluster");
+      const other = await cryptography.newAuthority("test");
+      const foreign = await issue("bob", 1000, other);
+      expect(await warns(await issue("ada", 1000))).toBe(false);
+      expect(await warns(foreign + other.cert)).toBe(true);
+      expect(await warns(other.cert + foreign + (await cryptography.signAuthority(ca, other.cert)))).toBe(false);
+    },
+    { isManaged: false },
+  ));

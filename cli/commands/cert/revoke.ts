@@ -22,6 +22,7 @@ import { readPemFile, splitPem, tlsError } from "../../../src/net/tls/pem.ts";
 import { normalSerial, parseSerial, type TypedSerial } from "../../../src/net/tls/serial_number.ts";
 import {
   certificateCount,
+  chainOf,
   findBySerial,
   findLeaf,
   readingsOf,
@@ -84,7 +85,7 @@ async function targetOf(argument: string, context: Context): Promise<Target> {
   });
 }
 
-/** Reads PEM, DER, or a connection file of `proa context export`. */
+/** Reads PEM, DER, or a connection file of `proa context export`. Returns the client's certificate, and then its chain. */
 function certificateIn(path: string): string {
   const text = orNull(() => readOnce(path, () => readFileSync(path)))?.toString() ?? "";
   const json = readJsonText(text);
@@ -98,10 +99,11 @@ function certificateIn(path: string): string {
     throw tlsError(`Cannot use ${path}: one of its certificates is truncated`, {
       hint: "specify only the certificate of the client",
     });
-  return findLeaf(revoking, certificates.join(""), x509Cryptography).pem;
+  const all = certificates.join("");
+  return chainOf(findLeaf(revoking, all, x509Cryptography).pem, all, x509Cryptography).join("");
 }
 
-/** Only the certificate is sent, even if the file has its key. */
+/** Only certificates are sent, even if the file has a key. */
 function targetOfFile(path: string): Target {
   try {
     const certificate = certificateIn(path);

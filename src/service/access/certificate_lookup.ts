@@ -16,12 +16,14 @@ const unambiguousDigitsMin = 10;
 const randomDigits = { min: 30, max: 40 };
 /** The numbers that proa issues have 16 bytes. */
 const ownDigits = 32;
-/** SHA-1 and SHA-256. */
-const fingerprintDigits = new Set([40, 64]);
+/** A serial number has at most 20 bytes (RFC 5280, section 4.1.2.2), so only SHA-1 can be mistaken for one. */
+const fingerprintDigits = { sha1: 40, sha256: 64 };
 /** A CA may count up from a random number, as OpenSSL does. Its certificates are then within this distance. */
 const counterSpan = 0x100000n;
 /** A shorter number may be a part of a random number by chance. */
 const fragmentDigitsMin = 8;
+/** Each link of a chain is compared with every CA of a file. */
+const chainLengthMax = 10;
 
 export interface SerialLookup {
   readonly typed: TypedSerial;
@@ -71,9 +73,11 @@ export function rejectMistake(action: string, lookup: SerialLookup): void {
       proa`cert ls`,
       ", or specify the certificate's file",
     ]);
-  const isPossible =
-    !hasOwnCa || typed.notation === "openssl" || readingsOf(typed).some((one) => one.serial.length === ownDigits);
-  const remark = fingerprintDigits.has(serial.length) ? "; it has the length of a fingerprint" : "";
+  const hasPossibleLength = hasOwnCa
+    ? readingsOf(typed).some((one) => one.serial.length === ownDigits)
+    : serial.length !== fingerprintDigits.sha256;
+  const isPossible = hasPossibleLength || typed.notation === "openssl";
+  const remark = Object.values(fingerprintDigits).includes(serial.length) ? "; it has the length of a fingerprint" : "";
   if (!isPossible && !known.some((one) => one.serial === serial))
     throw invalidRequest(action, `${problem}, and issues no such numbers${remark}`, [
       "find the number with ",
@@ -117,6 +121,15 @@ export function findLeaf(
       "nothing was changed; specify one certificate at a time",
     );
   return leaf;
+}
+
+/** `leaf`, followed by the CAs in `text` that lead to it. */
+export function chainOf(leaf: string, text: string, cryptography: Cryptography): readonly string[] {
+  const cas = identitiesIn(text, cryptography).filter(({ isCa }) => isCa);
+  const chain = new Set([leaf]);
+  for (const link of chain)
+    for (const { pem } of cas) if (chain.size < chainLengthMax && cryptography.hasSigned(pem, link)) chain.add(pem);
+  return [...chain];
 }
 
 /** The readable certificates of a PEM text. */

@@ -22,7 +22,11 @@ export interface StoredCertificate extends Serial {
   /** The common name of the issuer, or an empty string. If it is unknown, the serial number counts for every issuer. */
   readonly issuer?: string;
   readonly name?: string;
+  /** Set if the certificate was not valid yet when it was added. */
+  readonly validFrom?: number;
   readonly expiresAt?: number;
+  /** With the operator's CA: set if the file did not lead to a CA that the node trusted. */
+  readonly isUnverified?: true;
   /** In a cluster with its own CA: the key id of the newest CA that can have signed the certificate. */
   readonly ca?: string;
   /** Set for the certificate of root on the host of a node. A renewal keeps the key. */

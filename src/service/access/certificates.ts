@@ -13,7 +13,7 @@ import type { ServiceContext } from "../context.ts";
 import type { Records } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
 import { withoutSuccessor } from "./certificate_expiry.ts";
-import { findBySerial, findLeaf, readingsOf, rejectMistake, identitiesIn } from "./certificate_lookup.ts";
+import { chainOf, findBySerial, findLeaf, identitiesIn, readingsOf, rejectMistake } from "./certificate_lookup.ts";
 import {
   certificateId,
   certificatesMax,
@@ -61,7 +61,7 @@ export const listCertificates = operation({
 export async function addCertificate(call: Call, pem: string, host?: StoredCertificate["host"]): Promise<Certificate> {
   await newestRecords(call);
   const leaf = findLeaf(adding, pem, call.context.platform.cryptography);
-  return storeIssued(call, { ...describe(call.context, leaf, adding), ...(host && { host }) });
+  return storeIssued(call, { ...describe(call.context, { leaf, text: pem }, adding), ...(host && { host }) });
 }
 
 const storeIssued = operation<StoredCertificate, Certificate>({
@@ -72,8 +72,9 @@ const storeIssued = operation<StoredCertificate, Certificate>({
     const { context } = call;
     const { records } = context.node;
     const known = knownIn(records).find((one) => isSameCertificate(one, certificate));
-    if (known !== undefined && (known.host !== undefined || certificate.host === undefined))
-      return certificateJson(known, context);
+    const addsHost = known?.host === undefined && certificate.host !== undefined;
+    const verifies = known?.isUnverified === true && certificate.isUnverified === undefined;
+    if (known !== undefined && !addsHost && !verifies) return certificateJson(known, context);
     const issued = issuedIn(records);
     const ended = issued.filter(endTestOf(context, records));
     // The certificates of the hosts are few, and their nodes would repeat the attempt forever.
@@ -101,7 +102,8 @@ export const revokeCertificate = operation<Json<"certificateRevocation">, Json<"
     for (const other of otherReadings) await storeRevoked(call, other);
     const revoked = await storeRevoked(call, target);
     await call.context.access.catchUp(); // the holder may have set a password just before the revocation
-    return { ...revoked, remaining_access: remainingAccess(call.context, target) };
+    const isTrusted = "serial" in request ? null : target.isUnverified !== true;
+    return { ...revoked, remaining_access: { ...remainingAccess(call.context, target), trusted_issuer: isTrusted } };
   },
 });
 
@@ -109,7 +111,7 @@ export const revokeCertificate = operation<Json<"certificateRevocation">, Json<"
 function remainingAccess(
   context: ServiceContext,
   revoked: StoredCertificate,
-): Json<"revokedCertificate">["remaining_access"] {
+): Omit<NonNullable<Json<"revokedCertificate">["remaining_access"]>, "trusted_issuer"> {
   const { rules, trust } = context.access;
   const { records } = context.node;
   const { name } = revoked;
@@ -150,11 +152,12 @@ async function targetsOfSerial(
 function targetOfPem(context: ServiceContext, known: readonly StoredCertificate[], text: string): StoredCertificate {
   const { cryptography } = context.platform;
   const leaf = findLeaf(revoking, text, cryptography);
-  const described = describe(context, leaf, revoking);
+  const described = describe(context, { leaf, text }, revoking);
   // An old copy of a host's certificate is not listed, but may have the key that the host still uses.
   const keyId = cryptography.keyIdOf(leaf.pem);
   const host = known.find((one) => one.host?.keyId === keyId)?.host;
-  return { ...(host && { host }), ...known.find((one) => isSameCertificate(one, described)), ...described };
+  const { revokedAt, host: listedHost = host } = known.find((one) => isSameCertificate(one, described)) ?? {};
+  return { ...described, ...(listedHost && { host: listedHost }), ...(revokedAt !== undefined && { revokedAt }) };
 }
 
 const storeRevoked = operation<StoredCertificate, Certificate>({
@@ -217,10 +220,17 @@ function nodeCertificateError(action: string): ProaError {
   ]);
 }
 
-/** Throws INVALID_REQUEST unless a client of this cluster could have the certificate. */
-function describe(context: ServiceContext, leaf: ReturnType<typeof findLeaf>, action: string): StoredCertificate {
+/**
+ * Throws INVALID_REQUEST unless a client of this cluster could have the certificate. With the operator's CA, an unknown
+ * issuer is no error: `text` may lack an intermediate CA, and the nodes may trust different CAs.
+ */
+function describe(
+  context: ServiceContext,
+  { leaf, text }: { readonly leaf: ReturnType<typeof findLeaf>; readonly text: string },
+  action: string,
+): StoredCertificate {
   const { cryptography } = context.platform;
-  const { pem, serial, complement, issuer, name, until, isServer, alternativeNames } = leaf;
+  const { pem, serial, complement, issuer, name, from, until, isServer, alternativeNames } = leaf;
   const hosts = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "").toLowerCase());
   const namesMember = context.node.servers.some(({ replicate }) => hosts.includes(parseHost(replicate)?.name ?? ""));
   if (isServer && (isMemberName(name) || namesMember)) throw nodeCertificateError(action);
@@ -228,14 +238,26 @@ function describe(context: ServiceContext, leaf: ReturnType<typeof findLeaf>, ac
   const ca = cas.find((one) => cryptography.hasSigned(one, pem));
   if (cas.length > 0 && ca === undefined)
     throw invalidRequest(action, "the CA of this cluster has not signed it", ["check the context: ", proa`context ls`]);
+  const isTrusted = ca !== undefined || leadsToTrustedCa(context, chainOf(pem, text, cryptography));
   return {
     serial,
     ...(complement !== undefined && { complement }),
     issuer,
     name: name.slice(0, nameLengthMax),
+    ...(from.getTime() > context.platform.wallTime() && { validFrom: from.getTime() }),
     expiresAt: until.getTime(),
+    ...(!isTrusted && { isUnverified: true }),
     ...(ca !== undefined && { ca: cryptography.keyIdOf(ca) }),
   };
+}
+
+function leadsToTrustedCa(
+  { platform: { cryptography }, trustedCas }: ServiceContext,
+  chain: readonly string[],
+): boolean {
+  return identitiesIn(trustedCas(), cryptography).some((ca) =>
+    chain.some((link) => cryptography.hasSigned(ca.pem, link)),
+  );
 }
 
 function endTestOf({ platform }: ServiceContext, records: Records): (certificate: StoredCertificate) => boolean {

@@ -16,7 +16,7 @@ import { type Serial, serialOf } from "../../net/tls/serial_number.ts";
 
 /** What the list of client certificates needs to know. */
 export interface CertificateIdentity
-  extends Serial, Pick<CertificateDetails, "name" | "until" | "isCa" | "alternativeNames"> {
+  extends Serial, Pick<CertificateDetails, "name" | "from" | "until" | "isCa" | "alternativeNames"> {
   /** The common name of the issuer, or an empty string. */
   readonly issuer: string;
   readonly isServer: boolean;
@@ -63,10 +63,10 @@ export const x509Cryptography: Cryptography = {
 function identityOf(cert: string): CertificateIdentity | null {
   try {
     const certificate = parseCertificate(cert, "the request");
-    const { name, until, isCa, alternativeNames, serialNumber, usages } = certificateDetails(certificate);
+    const { name, from, until, isCa, alternativeNames, serialNumber, usages } = certificateDetails(certificate);
     const issuer = namesIn(certificate.raw).issuer.commonName ?? "";
     const isServer = usages?.includes("server") ?? true;
-    return { name, until, isCa, alternativeNames, ...serialOf(serialNumber), issuer, isServer };
+    return { name, from, until, isCa, alternativeNames, ...serialOf(serialNumber), issuer, isServer };
   } catch (error) {
     if (error instanceof ProaError) return null;
     throw error;
