@@ -8,7 +8,9 @@ import { certificatesMax, issuedIn, revokedIn, storeChange } from "../../src/ser
 import { readingsOf, rejectMistake } from "../../src/service/access/certificate_lookup.ts";
 import { addCertificate, listCertificates, revokeCertificate } from "../../src/service/access/certificates.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
-import { caRecord } from "../../src/service/join/join_records.ts";
+import { adoptionChanges } from "../../src/service/join/ca_adoption.ts";
+import { finishRotation, rotateCa } from "../../src/service/join/ca_rotation.ts";
+import { authorityIn, caRecord } from "../../src/service/join/join_records.ts";
 import { scrapeMetrics } from "../../src/service/metrics/scrape.ts";
 import { SimCryptography } from "../../src/sim/whole/certificates/cryptography.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
@@ -256,6 +258,24 @@ test("the serial number of the CA and a fingerprint revoke nothing", () =>
     for (const bytes of [20, 32]) expect(await reasonOf("B1".repeat(bytes))).toContain("fingerprint");
     expect(await list()).toEqual([]);
     await revokeCertificate(call, { serial: `serial=${"B1".repeat(20)}` });
+  }));
+
+test("a certificate expires with its CA, and is reported until a week after the rotation", () =>
+  withCa(async ({ node, time, cryptography, call, ca, issue }) => {
+    const expiring = async () => (await listCertificates(call)).expiring?.map((one) => Date.parse(one.expires_at));
+    await addCertificate(call, await issue("root", 365 * dayMs));
+    await rotateCa(call, { replace: cryptography.fingerprintOf(ca.cert), overlap_ms: 2 * dayMs });
+    const endsAt = time.now + 2 * dayMs;
+    expect(await expiring()).toEqual([endsAt]);
+
+    time.now = endsAt;
+    await changeRecords(call, adoptionChanges(node, true));
+    await finishRotation(call);
+    time.now += 6 * dayMs;
+    await addCertificate(call, await issue("other", 365 * dayMs, authorityIn(node.records)));
+    expect(await expiring()).toEqual([endsAt]);
+    time.now += 2 * dayMs;
+    expect(await expiring()).toEqual([]);
   }));
 
 test("a certificate of an unknown CA, or one that begins too late, is no successor", () =>

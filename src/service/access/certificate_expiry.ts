@@ -1,6 +1,8 @@
 /** Finds the client certificates whose expiry ends a user's access. The doctor, the metric and the dashboard share this rule. */
 import type { ServiceContext } from "../context.ts";
-import { endTest, issuedIn, revocationOf, type StoredCertificate } from "./certificate_records.ts";
+import { issuedIn, revocationOf, type StoredCertificate } from "./certificate_records.ts";
+import type { Cryptography } from "../join/cryptography.ts";
+import { authorityIn, type Records, rotationIn } from "../join/join_records.ts";
 import { lastOfEachUser } from "../../api/certificate_successors.ts";
 
 type DatedCertificate = StoredCertificate & { readonly name: string; readonly expiresAt: number };
@@ -11,7 +13,7 @@ const reportedAfterExpiryMs = 7 * dayMs;
 
 /**
  * The listed certificates without a successor, the earliest expiry first. A successor is a certificate of the same user
- * that lasts longer. The certificates of the hosts do not count, because their nodes renew them.
+ * that lasts longer. `expiresAt` is no later than the end of the CA. The certificates of the hosts do not count, because their nodes renew them.
  */
 export function withoutSuccessor({
   node: { records },
@@ -24,9 +26,23 @@ export function withoutSuccessor({
     .filter((one) => one.host === undefined && revocationOf(records, one) === null)
     .filter(({ name }) => !rules.enabled || rules.users.has(name));
   if (candidates.length === 0) return [];
-  const hasEnded = endTest(records, platform.cryptography, now - reportedAfterExpiryMs);
+  const caEnds = caEndsIn(records, platform.cryptography, now);
+  const dated = candidates.map((one) =>
+    one.ca === undefined ? one : { ...one, expiresAt: Math.min(one.expiresAt, caEnds.get(one.ca) ?? -Infinity) },
+  );
   return lastOfEachUser(
-    candidates.filter((one) => !hasEnded(one)),
+    dated.filter(({ expiresAt }) => expiresAt >= now - reportedAfterExpiryMs),
     now,
   );
+}
+
+/** When a rotation ends each of the cluster's recent CAs, by key id. An overdue rotation can end at any moment. */
+function caEndsIn(records: Records, { keyIdOf }: Cryptography, now: number): ReadonlyMap<string, number> {
+  const authority = authorityIn(records);
+  if (authority === null) return new Map();
+  const { cert, previous, ended: [lastEnded] = [], endedAt } = authority;
+  const ends = new Map([[keyIdOf(cert), Infinity]]);
+  if (previous !== undefined) ends.set(keyIdOf(previous.cert), Math.max(now, rotationIn(records)?.endsAt ?? now));
+  if (lastEnded !== undefined && endedAt !== undefined) ends.set(lastEnded, endedAt);
+  return ends;
 }

@@ -85,10 +85,11 @@ export async function finishRotation(call: Call): Promise<void> {
   const authority = requireAuthority(records);
   const { cert, key, unknownTo = [] } = authority;
   const ended = replacedKeyIds(authority, context.platform.cryptography).slice(0, endedCasMax);
+  const endedAt = context.platform.wallTime();
   // One entry, so that no node signs a delegation token for the old CA with the new secret.
   await endAccessTokens(call, [
     { name: rotationRecord, value: null, ifRevision: records.get(rotationRecord)?.revision ?? 0 },
-    ...replacementOf(records, { cert, key, unknownTo, ended, missedBy: waiting, exposedBy }),
+    ...replacementOf(records, { cert, key, unknownTo, ended, endedAt, missedBy: waiting, exposedBy }),
   ]);
 }
 
@@ -135,6 +136,7 @@ async function successorOf(current: Authority, { node, platform }: ServiceContex
     ...next,
     unknownTo,
     ended: current.ended ?? [],
+    ...(current.endedAt !== undefined && { endedAt: current.endedAt }),
     previous: { cert: current.cert, crossCert: await cryptography.signAuthority(current, next.cert) },
   };
 }

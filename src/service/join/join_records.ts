@@ -38,6 +38,8 @@ export interface Authority extends KeyPair {
   readonly exposedBy?: readonly number[];
   /** The key ids of the CAs that have ended, newest first. Compatibility (0.3.0): they were not recorded. */
   readonly ended?: readonly string[];
+  /** When the first of `ended` has ended, in milliseconds since 1970. Compatibility (0.5.0): it was not recorded. */
+  readonly endedAt?: number;
   /** The CA that is being replaced, and the new CA as signed by it, for clients and nodes that know only the old one. */
   readonly previous?: { readonly cert: string; readonly crossCert: string };
 }
