@@ -20,10 +20,20 @@ import {
 import { HeaderOnlyResponse, type KeyValue } from "./proto/kv_messages.ts";
 import type { MessageOf } from "./proto/schema.ts";
 import { keepAuthenticated } from "./permission.ts";
-import { listWaiters, enqueue, toUnknownError, ClientLiveness, queueCall, queueOf, waitForTurn } from "./queue_keys.ts";
+import {
+  enqueue,
+  firstInQueue,
+  toUnknownError,
+  ClientLiveness,
+  type QueueCall,
+  queueCall,
+  queueOf,
+  waitForTurn,
+} from "./queue_keys.ts";
 import { type Rpc, type Sink, streaming } from "./rpc.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
+import type { StoreAccess } from "./store_access.ts";
 import { holdWaiter } from "./open_calls.ts";
 
 export function electionService(): readonly Rpc[] {
@@ -41,7 +51,7 @@ export function electionService(): readonly Rpc[] {
         const leader = { name, key: waiter.key, rev: waiter.revision, lease: waiter.lease };
         if (waiter.valueBefore !== null && Buffer.compare(waiter.valueBefore, value) !== 0)
           await writeAsLeader(context, leader, value);
-        if (!(await waitForTurn(context, name, { waiter, liveness }))) throw sessionExpired();
+        if (!(await waitForTurn(call, name, { waiter, liveness }))) throw sessionExpired();
         return { header: headerOf(context, waiter.storeRevision), leader };
       },
     ),
@@ -60,10 +70,10 @@ export function electionService(): readonly Rpc[] {
       LeaderRequest,
       LeaderResponse,
       async ({ name }, { context }) => {
-        const { queue, revision } = await listWaiters(context.store, name);
-        if (queue[0] === undefined) throw electionError("no leader");
-        await resolveLeaseIds(context, [queue[0]]);
-        return { header: headerOf(context, revision), kv: queue[0] };
+        const { first, revision } = await firstInQueue(context.store, name);
+        if (first === null) throw electionError("no leader");
+        await resolveLeaseIds(context, [first]);
+        return { header: headerOf(context, revision), kv: first };
       },
     ),
     queueCall(
@@ -79,10 +89,10 @@ export function electionService(): readonly Rpc[] {
       ["/v3electionpb.Election/Observe", "/v3/election/observe"],
       LeaderRequest,
       LeaderResponse,
-      ({ context }, sink) => {
+      (call, sink) => {
         const liveness = new ClientLiveness();
         return {
-          message: ({ name }) => detach(observe(context, name, { sink, liveness })),
+          message: ({ name }) => detach(observe(call, name, { sink, liveness })),
           ended: () => undefined,
           cancelled: liveness.disconnect,
         };
@@ -119,25 +129,29 @@ type LeaderSink = Sink<Partial<MessageOf<typeof LeaderResponse>>>;
 
 /** Streams each leader and each value that it proclaims, starting with the current value. */
 async function observe(
-  context: EtcdContext,
+  call: QueueCall,
   name: Uint8Array,
   { sink, liveness }: { readonly sink: LeaderSink; readonly liveness: ClientLiveness },
 ): Promise<void> {
+  const { context } = call;
   const send = async (kv: KeyValue, revision: number): Promise<void> => {
     await resolveLeaseIds(context, [kv]);
     sink.send({ header: headerOf(context, revision), kv });
   };
-  // A separate function, because a suspended function would keep the whole queue with its values.
-  const sendLeader = async (): Promise<{ readonly key: Uint8Array | null; readonly revision: number }> => {
-    const { queue, revision } = await listWaiters(context.store, name);
+  // A separate function, because a suspended function would keep the leader's value.
+  const sendLeader = async (
+    store: StoreAccess,
+  ): Promise<{ readonly key: Uint8Array | null; readonly revision: number }> => {
+    const { first, revision } = await firstInQueue(store, name);
     keepAuthenticated(context);
-    const [leader] = queue;
-    if (leader !== undefined) await send(leader, revision);
-    return { key: leader === undefined ? null : new Uint8Array(leader.key), revision };
+    if (first !== null) await send(first, revision);
+    return { key: first?.key ?? null, revision };
   };
   try {
-    while (!liveness.isDisconnected) {
-      const { key, revision } = await sendLeader();
+    for (;;) {
+      const leader = await liveness.read(call, sendLeader);
+      if (leader === null) return;
+      const { key, revision } = leader;
       if (key === null) await liveness.changes(context, queueOf(name), revision);
       else await follow(context, key, { from: revision, liveness, send });
     }

@@ -19,7 +19,7 @@ export function lockService(): readonly Rpc[] {
       const liveness = new ClientLiveness();
       onGone(liveness.disconnect);
       const waiter = await enqueue(context, name, { lease, value: noBytes });
-      if (!(await waitForTurn(context, name, { waiter, liveness }))) throw sessionExpired();
+      if (!(await waitForTurn(call, name, { waiter, liveness }))) throw sessionExpired();
       return { header: headerOf(context), key: waiter.key };
     }),
     queueCall(

@@ -7,7 +7,7 @@ import { grpcCodes } from "../../net/http2/mod.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
-import { sortInSlices } from "../../service/slices.ts";
+import { ClientWork } from "../../service/work.ts";
 import type { KeyPermission } from "../../service/keys/authorize_keys.ts";
 import {
   type ChangesResponse,
@@ -20,18 +20,20 @@ import {
   writeTxn,
   writeTxnQuery,
 } from "../../wire/mod.ts";
-import type { KeyRange } from "../../wire/mod.ts";
+import type { KeyRange, RangeItem } from "../../wire/mod.ts";
 import { done } from "./commands.ts";
 import type { EtcdContext } from "./context.ts";
 import { EtcdError, statusOfError } from "./errors.ts";
 import { ensurePermitted } from "./key_permissions.ts";
-import { leaseOf, noBytes } from "./key_values.ts";
+import { keyValueOf, leaseOf, noBytes } from "./key_values.ts";
 import { grant } from "./lease_service.ts";
 import type { KeyValue } from "./proto/kv_messages.ts";
 import type { Fields, Id, MessageType } from "./proto/schema.ts";
 import { RangeReader, atCurrentRevision } from "./ranges.ts";
-import { type UnaryHandler, unary, type UnaryRpc } from "./rpc.ts";
+import { type RpcCall, type UnaryHandler, unary, type UnaryRpc } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
+
+export type QueueCall = Pick<RpcCall, "context" | "client">;
 
 /** The lease TTL for a contender that supplies no lease, as in etcd. Seconds. */
 const ttl = 60;
@@ -71,6 +73,21 @@ export class ClientLiveness {
     this.isDisconnected = true;
     this.wake();
   };
+
+  /**
+   * Runs `read` within the memory budget. Each read has a reservation of its own, because the call may wait for hours
+   * between two reads. Null if the client has disconnected.
+   */
+  async read<T>({ context, client }: QueueCall, read: (store: StoreAccess) => Promise<T>): Promise<T | null> {
+    if (this.isDisconnected) return null;
+    using memory = context.service.memory.open(new ClientWork(context.user, client));
+    this.wake = () => memory.abandon();
+    const result = await read(context.store.within(memory)).catch((error: unknown) => {
+      if (this.isDisconnected && error instanceof ProaError) return null;
+      throw error;
+    });
+    return memory.isAbandoned ? null : result;
+  }
 
   /** The next changes in a range after `revision`; null if the client disconnects or the poll times out. */
   changes({ poll, user: caller }: EtcdContext, range: KeyRange, revision: number): Promise<ChangesResponse | null> {
@@ -146,31 +163,41 @@ function permissionsToContend(name: Uint8Array, lease: Id): readonly KeyPermissi
  * deletes the key and resolves to false.
  */
 export async function waitForTurn(
-  context: EtcdContext,
+  call: QueueCall,
   name: Uint8Array,
   { waiter, liveness }: { readonly waiter: Waiter; readonly liveness: ClientLiveness },
 ): Promise<boolean> {
+  const { context } = call;
   for (;;) {
-    const { isQueued, keyBefore, revision } = await positionOf(context.store, name, waiter);
+    const position = await liveness.read(call, (store) => positionOf(store, name, waiter));
+    if (position === null) break;
+    const { isQueued, keyBefore, revision } = position;
     if (!isQueued) return false;
-    if (keyBefore === null && !liveness.isDisconnected) return true;
-    if (keyBefore !== null) await changesOf(context, keyBefore, { revision, liveness });
-    if (!liveness.isDisconnected) continue;
-    await context.store.run((writer) => writeDelete(writer, { key: waiter.key, ifRevision: null }));
-    return false;
+    if (keyBefore === null) return true;
+    await changesOf(context, keyBefore, { revision, liveness });
   }
+  // Another call with the same lease may have created the key again.
+  const { key, revision } = waiter;
+  const compare = [{ key, target: "create_revision", relation: "=", operand: revision }] as const;
+  const then = written(writeDelete, { key, ifRevision: null });
+  await context.store.run((writer) => writeTxn(writer, { compare, then, else: noBytes }));
+  return false;
 }
 
-/** Returns no part of the queue, which each of its waiters would otherwise keep in memory. */
 async function positionOf(
   store: StoreAccess,
   name: Uint8Array,
   waiter: Waiter,
 ): Promise<{ readonly isQueued: boolean; readonly keyBefore: Uint8Array | null; readonly revision: number }> {
-  const { queue, revision } = await listWaiters(store, name, { keysOnly: true });
-  const isQueued = queue.some(({ create_revision }) => create_revision === waiter.revision);
-  const before = queue.findLast(({ create_revision }) => create_revision < waiter.revision);
-  return { isQueued, keyBefore: before === undefined ? null : new Uint8Array(before.key), revision };
+  return atCurrentRevision(store, async () => {
+    const reader = new RangeReader(store, "linearizable", null);
+    let isQueued = false;
+    const before = await selectKey(reader, name, (created, selected = 0) => {
+      isQueued ||= created === waiter.revision;
+      return selected <= created && created < waiter.revision;
+    });
+    return { isQueued, keyBefore: before?.key ?? null, revision: reader.revision };
+  });
 }
 
 async function changesOf(
@@ -186,20 +213,36 @@ async function changesOf(
   }
 }
 
-/** All keys of a queue, oldest first, and the revision at which they were read. */
-export async function listWaiters(
+/** The oldest key of a queue with its value, and the revision at which it was read. */
+export async function firstInQueue(
   store: StoreAccess,
   name: Uint8Array,
-  { keysOnly } = { keysOnly: false },
-): Promise<{ readonly queue: readonly KeyValue[]; readonly revision: number }> {
+): Promise<{ readonly first: KeyValue | null; readonly revision: number }> {
   return atCurrentRevision(store, async () => {
     const reader = new RangeReader(store, "linearizable", null);
-    const { kvs } = await reader.items(queueOf(name), { limit: null, keysOnly });
-    return {
-      queue: await sortInSlices(kvs, (a, b) => a.create_revision - b.create_revision),
-      revision: reader.revision,
-    };
+    const oldest = await selectKey(reader, name, (created, selected = Infinity) => created < selected);
+    const [first = null] = await reader.withValues(oldest === null ? [] : [oldest]);
+    return { first, revision: reader.revision };
   });
+}
+
+/**
+ * Selects one key of a queue by its create revision and that of the key selected so far. Keeps no other key, because all
+ * waiters may read the queue at once.
+ */
+async function selectKey(
+  reader: RangeReader,
+  name: Uint8Array,
+  isBetter: (created: number, selected?: number) => boolean,
+): Promise<KeyValue | null> {
+  let selected: KeyValue | undefined;
+  for await (const { items } of reader.pages(queueOf(name), { limit: null, keysOnly: true })) {
+    let best: RangeItem | undefined;
+    for (const item of items)
+      if (isBetter(item.state.createRevision, best?.state.createRevision ?? selected?.create_revision)) best = item;
+    if (best !== undefined) selected = { ...keyValueOf(new Uint8Array(best.key), best.state), value: noBytes };
+  }
+  return selected ?? null;
 }
 
 /** The keys of all contenders for `name`. */
