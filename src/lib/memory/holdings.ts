@@ -29,6 +29,8 @@ export interface Holding extends Disposable {
 }
 
 interface HoldingLimits {
+  /** Named in a refusal, which a client may receive through another node. */
+  readonly nodeId?: number;
   readonly memoryLimitBytes: number;
   /** The shared room. */
   readonly sharedBytesMax: number;
@@ -123,11 +125,13 @@ export class Holdings {
   refuse(action: string): ProaError {
     this.refusals++;
     this.onRefusal?.();
-    const limit = `this node's memory limit of ${sizeText(this.limits.memoryLimitBytes)}`;
+    const { nodeId, memoryLimitBytes } = this.limits;
+    const node = nodeId === undefined ? "this node" : `node ${nodeId}`;
+    const limit = `${node}'s memory limit of ${sizeText(memoryLimitBytes)}`;
     const usage = `connections, streams and watches, which take ${sizeText(this.bytes)}`;
     return new ProaError("OVERLOADED", `Cannot ${action}: ${limit} leaves no room for more ${usage}`, {
       reason: "memory_limit",
-      hint: "close those that are unused, or give this node more memory (--memory-limit)",
+      hint: `close those that are unused, or give ${node} more memory (--memory-limit)`,
     });
   }
 

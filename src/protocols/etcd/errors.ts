@@ -81,6 +81,12 @@ export function etcdError(name: EtcdErrorName): EtcdError {
   return new EtcdError(code, `etcdserver: ${text}`);
 }
 
+/** Begins with etcd's text for an overload, and then names the limit. */
+export function memoryLimitError(refusal: ProaError): EtcdError {
+  const { code, message } = etcdError("tooManyRequests");
+  return new EtcdError(code, `${message}: ${refusal.message}`);
+}
+
 /** For errors that have no equivalent in etcd. */
 export function etcdNotFound(reason: string): EtcdError {
   return new EtcdError(notFound, `etcdserver: ${reason}`);
@@ -118,6 +124,7 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
   if (error instanceof CorruptError)
     return { code: grpcCodes.internal, message: `cannot read the message: ${error.message}` };
   if (!(error instanceof ProaError)) return null;
+  if (error.reason === "memory_limit") return memoryLimitError(error);
   const name = namesOfCodes[error.code];
   if (name !== undefined) return etcdError(name);
   if (error.reason === "auth_disabled") return etcdError("authNotEnabled");

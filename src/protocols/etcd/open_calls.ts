@@ -1,7 +1,7 @@
 /** Counts the memory of the calls that may stay open for ever, and refuses them when the node has no room. */
 import { type Holding, type Holdings, openCostOf } from "../../lib/memory/mod.ts";
 import { ClientWork } from "../../service/work.ts";
-import { EtcdError, etcdError } from "./errors.ts";
+import { type EtcdError, memoryLimitError } from "./errors.ts";
 import { openObserved, rejectedStream, type Rpc, type RpcCall } from "./rpc.ts";
 
 /** Makes each stream of `rpc` hold its memory until either side ends it. */
@@ -37,8 +37,7 @@ export function holdWaiter({ context, client }: RpcCall, bytes: number): Holding
   return holding;
 }
 
-/** Counts a refusal. Its error begins with etcd's text for an overload, and then names the limit. */
+/** Counts a refusal, and returns its error. */
 export function refuse(holdings: Holdings, action: string): EtcdError {
-  const { code, message } = etcdError("tooManyRequests");
-  return new EtcdError(code, `${message}: ${holdings.refuse(action).message}`);
+  return memoryLimitError(holdings.refuse(action));
 }

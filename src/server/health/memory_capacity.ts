@@ -247,6 +247,7 @@ export class MemoryCapacity {
     const estimatedBytes = runtimeBytes + residentFactor * totalOf(node, storedBytesOf);
     const otherBytes = Math.max(runtimeBytes, liveBytes, Math.min(estimatedBytes, this.sampledBytes));
     this.work.holdings?.setLimits({
+      nodeId: node.id,
       memoryLimitBytes: limit,
       sharedBytesMax: Math.max(min * limit, admitted * limit - otherBytes),
       keptBytesMax: Math.max(tolerated * limit, kept * limit - liveBytes),

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { connectGrpc } from "../../cluster/virtual_network.ts";
+import { rejection } from "../../helpers/errors.ts";
 import { until } from "../../helpers/until.ts";
 import { EtcdClient, text, withEtcdCluster } from "./etcd_cluster.ts";
 import { opGet, opPut, put, range, txn, is } from "./kv_calls.ts";
@@ -110,4 +111,17 @@ test("a serializable read includes an acknowledged write that its host lacks", (
     expect(asked.node.view(1).revision).toBe(2);
     world.stateOf(asked).laggingGroup = undefined;
     for (const response of await Promise.all(responses)) expect(response).toContain("k=new");
+  }));
+
+test("a lock names the memory limit of a host that has no room for its waiter", () =>
+  withRemoteSpace(async (client, hosts) => {
+    await put(client, "lock/holder", "");
+    for (const { service } of hosts) {
+      const { holdings } = service.context.memory;
+      holdings.open("watches", { owner: "", connection: {} }).resize(holdings.limits.sharedBytesMax);
+      for (const size of [2 ** 20, 1])
+        for (let at = 0; holdings.tryHold("watches", { owner: `${size} ${at}`, connection: {} }, size);) at++;
+    }
+    const { message } = await rejection(client.invoke("Lock/Lock", { name: Buffer.from("lock") }));
+    expect(message).toMatch(/too many requests: .* node \d's memory limit/);
   }));
