@@ -176,13 +176,14 @@ test.skipIf(process.platform !== "linux")(
     const client = host.connect();
     const { id } = await client.lease.grant({ ttlMs: 60_000 });
     const renewal = start(`lease keepalive ${id} -e ${host.service}`);
+    const single = start(`lease keepalive ${id} --once -e ${host.service}`);
     // Each prints a note before it starts its program.
     const jobs = ["lock a --verbose", "run --prefix empty/"].map(
       (line) => start(`${line} -e ${host.service} -- sh -c 'exit 42'`).ended,
     );
     expect(await Promise.all(jobs)).toEqual([42, 42]);
     renewal.child.kill("SIGTERM");
-    await renewal.ended;
+    await Promise.all([renewal.ended, single.ended]);
     await until(() => pipe.read().includes(" serving ") && pipe.read().includes('"event":"write"'));
     pipe.fill();
     await client.put("a", "1");

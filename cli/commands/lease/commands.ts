@@ -34,7 +34,7 @@ const keepalive = command({
   path: ["lease", "keepalive"],
   completes: { id: "leases" },
   runsLong: true,
-  queuesOutput: ({ once }) => once !== true,
+  queuesOutput: true,
   inSpace: true,
   summary: "Keep a lease alive",
   description:
