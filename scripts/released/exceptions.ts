@@ -53,6 +53,15 @@ export const exceptions: readonly Exception[] = [
     ].map((edit) => ({ ...edit, path: "test/long/generated/steps/round_trips.sh" })),
   },
   {
+    file: "test/e2e/connection_file_test.ts",
+    title: "a user of an --init cluster connects with one file, and one suggested grant ends each denial",
+    corrects: "A suggested grant for the space default could reach another space.",
+    edits: ["--lock nightly", "--lock once", "read --lock other"].map((grant) => ({
+      find: `.toBe("proa role grant app ${grant}")`,
+      replace: `.toBe("proa role grant app ${grant} --space default")`,
+    })),
+  },
+  {
     file: "test/long/disk_test.ts",
     title: "P11 mid-log corruption is rejected with exit 9, and a torn tail is recovered",
     corrects: newHost,
