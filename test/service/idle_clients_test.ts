@@ -138,7 +138,7 @@ test("a candidate waits behind candidates whose values exceed a response", () =>
 test("a waiter takes memory while it reads its queue, and returns it while it waits", () =>
   withSmallNode(async ({ client, etcd, service: { context } }) => {
     await Promise.all(Array.from({ length: 1000 }, (_, at) => client.put(`lock/k${at}`, "")));
-    const { promise: resumed, resolve: resume } = Promise.withResolvers<void>();
+    const { promise: resumed, resolve: resume } = Promise.withResolvers();
     suspendSlices(resumed);
     const locked = etcd.invoke("Lock/Lock", { name: bytes("lock") });
     await until("the page of the queue is counted", () => context.memory.usedBytes > 250_000).finally(resume);
