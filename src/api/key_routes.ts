@@ -75,6 +75,7 @@ export const keyRoutes = {
       keys_only: flag("without the values"),
       ...readParameters,
       count: flag("also count all keys of the range, whatever the limit"),
+      search: bytes("only the readable keys that contain this text, in any case of ASCII letters; a page can be empty"),
     },
     headers: conditions,
     response: "page",

@@ -49,7 +49,7 @@ export const shapes = {
   put: { ...call, ifAbsent: "boolean", ifRevision: "number", lease: "number", ttlMs: "number", large: "boolean" },
   delete: { ...call, ifRevision: "number" },
   get: { ...read, revision: "number", at: "checked" },
-  range: { ...read, revision: "number", at: "checked", limit: "number", keysOnly: "boolean" },
+  range: { ...read, revision: "number", at: "checked", limit: "number", keysOnly: "boolean", search: "checked" },
   history: { ...history, times: "boolean" },
   rangeHistory: { ...history, skip: "number", values: "boolean" },
   watch: {

@@ -124,6 +124,11 @@ export interface RangeOptions extends ReadOptions {
   readonly limit?: number | undefined;
   /** Returns empty values. */
   readonly keysOnly?: boolean | undefined;
+  /**
+   * Only the keys that contain this text, ignoring the case of ASCII letters. The parts of the range that the user may not
+   * read are skipped. A page can be empty although another follows.
+   */
+  readonly search?: Bytes | undefined;
 }
 
 export interface HistoryOptions extends CallOptions {

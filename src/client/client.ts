@@ -3,7 +3,7 @@
  */
 import { ProaError } from "../lib/errors.ts";
 import { ClientFiles } from "../net/tls/client_files.ts";
-import { leaseError, readGrantedLease, type CommandResult, type KeyRange } from "../wire/mod.ts";
+import { leaseError, readGrantedLease, type KeyRange } from "../wire/mod.ts";
 import type {
   CallOptions,
   Condition,
@@ -25,8 +25,10 @@ import { authorizationOf } from "./credentials.ts";
 import { defaultEndpoints, hasSecureScheme } from "../api/endpoints.ts";
 import { bytesOf, type Bytes, type KeyValue } from "./keys/key_value.ts";
 import {
+  conditionFailureOf,
   deleteOperation,
   deleteRangeOperation,
+  deleteResultOf,
   getOperation,
   putOperation,
   rangeOperation,
@@ -35,6 +37,7 @@ import {
 } from "./keys/operations.ts";
 import { rangeOf, rangeToDelete, rangeToWatch, type Selection } from "./keys/selection.ts";
 import { type RangeHistoryPage, readHistory } from "./keys/history.ts";
+import { searchPage } from "./keys/search.ts";
 import { momentOf } from "./keys/times.ts";
 import { txnOperation, type Txn, type TxnOutcome } from "./keys/txn.ts";
 import { ClientLeases } from "./leases/leases.ts";
@@ -237,20 +240,22 @@ export class Client {
     if (options.at !== undefined) return this.range(selection, await this.pinned(options));
     const { keysOnly = false, consistency = "linearizable" } = options;
     const revision = checkedRevision(options.revision);
-    const limit = checkedLimit(options.limit);
-    return this.run(rangeOperation({ ...rangeOf(selection), limit, keysOnly, revision }, consistency), options);
+    const query = { ...rangeOf(selection), limit: checkedLimit(options.limit), keysOnly, revision };
+    if (options.search === undefined) return this.run(rangeOperation(query, consistency), options);
+    const search = bytesOf(options.search, "search");
+    return this.overHttp(options, (http) => searchPage(http, { ...query, search, consistency }));
   }
 
   /** All items of a range as they were at one revision, read page by page. `timeoutMs` applies to each page. */
   async *scan(selection: Selection, options: RangeOptions = {}): AsyncGenerator<KeyValue, void, void> {
     checkFields(options, shapes.range, "scan options");
     const { start, end } = rangeOf(selection);
-    const { timeoutMs, signal, consistency, keysOnly, limit = pageSize(pageKeysMax) } = options;
+    const { timeoutMs, signal, consistency, keysOnly, search, limit = pageSize(pageKeysMax) } = options;
     const { revision } = options.at === undefined ? options : await this.pinned(options);
     const pin = HistoryPin.of(options) ?? new HistoryPin();
     const pages = pagesOf({ start, revision }, (page) => {
-      const pageOptions = { timeoutMs, signal, consistency, keysOnly, limit, revision: page.revision ?? undefined };
-      return this.range({ start: page.start, ...(end && { end }) }, pin.add(pageOptions));
+      const read = { timeoutMs, signal, consistency, keysOnly, search, limit, revision: page.revision ?? undefined };
+      return this.range({ start: page.start, ...(end && { end }) }, pin.add(read));
     });
     for await (const page of pages) {
       const budget = new TimeBudget(this.clock);
@@ -462,14 +467,6 @@ export class Client {
     const deadline = this.clock.now() + checkedTimeout(timeoutMs);
     return new HttpClient({ ...this.httpOptions, endpoints, deadline, ...(signal && { closing: signal }) });
   }
-}
-
-function conditionFailureOf({ status, revision, modRevision }: CommandResult): ConditionFailed | null {
-  return status === "ok" ? null : { ok: false, revision, modRevision };
-}
-
-function deleteResultOf({ revision, changed }: CommandResult): DeleteResult {
-  return { ok: true, revision, deleted: changed };
 }
 
 /** Throws a `NotAppliedError` if a TLS file is unreadable, or if the endpoints mix plain HTTP and TLS. */

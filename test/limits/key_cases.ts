@@ -63,6 +63,8 @@ export const keyCases: Table = {
       request: (_, share) => ({ query: `prefix=k/&limit=${share * sizes.keys}` }),
     },
     { what: "a page of large values", request: () => ({ query: "prefix=kv/" }) },
+    { what: "a search that finds nothing", request: () => ({ query: `search=${"k".repeat(KiB)}` }) },
+    { what: "a search that finds large values", request: () => ({ query: "search=kv/" }) },
     { what: "a revision before all keys", request: () => ({ query: "prefix=k&revision=1" }) },
   ],
   "PUT /v1/kv": [{ request: () => ({ query: `key=${"%6B".repeat(8 * KiB)}&ttl=1h`, body: largestValue }) }],

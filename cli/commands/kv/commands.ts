@@ -167,6 +167,7 @@ const ls = command({
     depth: option("levels", integer(1), "show this many levels below the prefix; deeper keys appear as one name/", {
       short: "d",
     }),
+    search: option("text", text, "only the keys that contain this text, ignoring the case of ASCII letters"),
     values: flag("print the value after each key, with a tab between"),
     keysOnly: flag("leave values out of JSON"),
     count: flag("print only how many keys there are"),
@@ -178,6 +179,7 @@ const ls = command({
   examples: [
     { command: "proa kv ls", description: "every key" },
     { command: "proa kv ls app/ --depth 1", description: "one level, like a directory" },
+    { command: "proa kv ls --search password", description: "the keys that you may read with this word in their name" },
     { command: "proa kv ls session/ --values", description: "keys below session/, with their values" },
     { command: "proa kv ls app/ --values --at 09:00", description: "app/ at nine o'clock today, in local time" },
     { command: "proa kv ls session/ --count", description: "how many keys are below session/" },

@@ -22,6 +22,7 @@ const prefixListDefaults = {
   end: undefined,
   limit: undefined,
   depth: undefined,
+  search: undefined,
   values: true,
   keysOnly: false,
   count: false,

@@ -17,7 +17,8 @@ import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
 import { pagesOf } from "../../../src/lib/pages.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
-import { quoteAlways } from "../../../src/lib/shell_quote.ts";
+import { parseBound } from "../../input/key_encoding.ts";
+import { optionWords, quoteAlways } from "../../../src/lib/shell_quote.ts";
 import { type HintPart } from "../../../src/lib/errors.ts";
 
 type LsRequest = WithPrefix<RequestOf<"kv ls">>;
@@ -30,21 +31,23 @@ export function ls(request: RequestOf<"kv ls">, context: Context, args: { readon
 export async function list(typed: LsRequest, context: Context): Promise<void> {
   if (typed.values && typed.keysOnly) throw usageError("kv ls", "--values and --keys-only are mutually exclusive");
   const readAt = (options: readonly (string | number)[]): SuggestedCommand =>
-    kvCommand("ls", typed, typed.values ? ["--values", ...options] : options);
+    kvCommand("ls", typed, [...(typed.values ? ["--values"] : []), ...searchWords(typed.search), ...options]);
   const request = { ...typed, rev: (await chosenRevision(typed, { subcommand: "ls", readAt }, context)).revision };
   if (request.count) return count(request, context);
   const { mode } = context.output;
   const keysOnly = mode === "table" ? !request.values : request.keysOnly;
   const collected: Record<string, unknown>[] = [];
   let first: ListPage | null = null;
+  let isEmpty = true;
   let next: string | null = null;
   for await (const page of pages(listingOf(request, keysOnly), context)) {
     first ??= page;
+    isEmpty &&= page.items.length === 0;
     next = page.next && percentEncode(page.next);
     if (mode === "json") for (const kv of page.items) collected.push(kv);
     else out(page.items.map((kv) => (mode === "jsonl" ? jsonLine(kv) : listLine(kv, request.values))).join(""));
   }
-  if (first?.items.length === 0) notePattern(request, context);
+  if (isEmpty) notePattern(request, context);
   if (mode === "json")
     out(
       jsonLine({
@@ -56,20 +59,25 @@ export async function list(typed: LsRequest, context: Context): Promise<void> {
       }),
     );
   else if (next !== null && request.depth !== undefined) context.output.note("more may follow: raise --limit");
-  else if (next !== null) noteCommand(["more keys follow: continue with ", continuation(next, request)], context);
+  else if (next !== null) {
+    const lead = request.search === undefined ? "more keys follow" : "more keys may follow";
+    noteCommand([`${lead}: continue with `, continuation(next, request)], context);
+  }
 }
 
 /** The options that list the next page; or a whole command, if the typed prefix or end cannot be combined with them. */
 function continuation(next: string, request: LsRequest): HintPart {
   const { prefix, at, rev, limit, values, consistency } = request;
+  const search = searchOf(request);
   const start = next.replace(/^-/, "%2D");
   const end = rangeFromOptions(request, "ls")?.end ?? null;
-  if (prefix === undefined && end === null)
+  if (prefix === undefined && end === null && search === undefined)
     return `--start ${quoteAlways(start)} --key-encoding percent${at === undefined ? "" : `, and --rev ${rev} instead of --at`}`;
   const options = [
     ...(limit === undefined ? [] : ["--limit", limit]),
     ...(rev === undefined ? [] : ["--rev", rev]),
     ...(values ? ["--values"] : []),
+    ...searchWords(search && percentEncode(search)),
     ...(consistency === "linearizable" ? [] : ["--consistency", consistency]),
   ];
   return kvCommand(
@@ -77,6 +85,14 @@ function continuation(next: string, request: LsRequest): HintPart {
     { start, end: end === null ? undefined : percentEncode(end), keyEncoding: "percent" },
     options,
   );
+}
+
+function searchOf({ search, keyEncoding }: LsRequest): Uint8Array | undefined {
+  return search === undefined ? undefined : parseBound({ text: search, encoding: keyEncoding, verb: "ls" });
+}
+
+function searchWords(text: string | undefined): readonly string[] {
+  return text === undefined ? [] : optionWords("search", text);
 }
 
 async function count(request: LsRequest, context: Context): Promise<void> {
@@ -90,8 +106,9 @@ async function count(request: LsRequest, context: Context): Promise<void> {
   if (count === 0) notePattern(request, context);
 }
 
-/** Explains an empty listing of `app/*`. */
-function notePattern({ prefix = "", keyEncoding }: LsRequest, context: Context): void {
+/** Explains an empty listing of `app/*`, or an empty search for `*word*`. */
+function notePattern({ prefix = "", search = "", keyEncoding }: LsRequest, context: Context): void {
+  if (search.includes("*")) context.output.note("no keys were found; --search takes plain text, and needs no *");
   const stem = prefixOfPattern(prefix);
   if (stem === null) return;
   const command = kvCommand("ls", { key: stem === "" ? undefined : stem, keyEncoding });
@@ -108,6 +125,7 @@ interface ListPage {
 interface Listing extends Partial<Pick<LsRequest, "limit" | "rev">> {
   readonly range: KeyRange;
   readonly keysOnly: boolean;
+  readonly search?: Uint8Array | undefined;
   readonly consistency: Consistency;
   /** Keys with `depth` slashes after the prefix are shown as one directory. */
   readonly levels?: { readonly prefixBytes: number; readonly depth: number };
@@ -119,7 +137,12 @@ const levelPageKeys = 256;
 function listingOf(request: LsRequest, keysOnly: boolean): Listing {
   const { depth } = request;
   const typed = rangeFromOptions(request, "ls");
-  const listing = { ...request, keysOnly, range: typed ?? { start: new Uint8Array(), end: null } };
+  const listing = {
+    ...request,
+    keysOnly,
+    search: searchOf(request),
+    range: typed ?? { start: new Uint8Array(), end: null },
+  };
   if (depth === undefined) return listing;
   if (typed !== null && request.prefix === undefined)
     throw usageError("kv ls", "--depth cannot be combined with --start or --end");
@@ -151,10 +174,10 @@ function collapseDirectories(
 
 /** Reads pages until the range or the limit is exhausted, all at the revision of the first page. */
 export function pages(listing: Listing, context: Context): AsyncGenerator<ListPage> {
-  const { range, consistency, keysOnly, levels } = listing;
+  const { range, consistency, keysOnly, search, levels } = listing;
   return pagesOf({ start: range.start, limit: listing.limit, revision: listing.rev }, async (wanted) => {
     const limit = levels === undefined ? wanted.limit : Math.min(wanted.limit ?? Infinity, levelPageKeys);
-    const query = { ...range, start: wanted.start, consistency, limit, keys_only: keysOnly || null };
+    const query = { ...range, start: wanted.start, consistency, limit, search, keys_only: keysOnly || null };
     const json = await listKeys(clientOf(context), { ...query, revision: wanted.revision });
     const page = { revision: json.revision, items: json.kvs, next: nextKeyOf(json) };
     return levels === undefined ? page : collapseDirectories(page, levels, range.end);

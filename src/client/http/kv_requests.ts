@@ -66,9 +66,20 @@ export function putKey(
   return callKeyRoute(client, "PUT /v1/kv", input, `put ${displayKey(input.query.key)}`);
 }
 
-/** Reads one page of a range: at most `limit` keys, and no more than fit in one response. */
-export function listKeys(client: HttpClient, query: QueryInput<"GET /v1/kv">): Promise<Json<"page">> {
-  return callKeyRoute(client, "GET /v1/kv", { query }, "list keys");
+/**
+ * Reads one page of a range: at most `limit` keys, and no more than fit in one response. Compatibility (0.5.0): a search
+ * throws UPGRADE_NEEDED.
+ */
+export async function listKeys(client: HttpClient, query: QueryInput<"GET /v1/kv">): Promise<Json<"page">> {
+  try {
+    return await callKeyRoute(client, "GET /v1/kv", { query }, "list keys");
+  } catch (error) {
+    if (!(error instanceof ProaError) || !isUnknownToNode(error) || (query.search ?? null) === null) throw error;
+    throw new ProaError("UPGRADE_NEEDED", "Cannot search the keys: the node runs proa 0.5.0 or older", {
+      hint: ["upgrade the node, or use a newer one; ", proa`cluster status`, " shows the versions"],
+      cause: error,
+    });
+  }
 }
 
 /** The key at which the page after this one starts; null on the last page. */

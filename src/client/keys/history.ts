@@ -143,7 +143,7 @@ function valueOf(json: VersionJson): Uint8Array {
 }
 
 /** The events of a range have values only on request. */
-function itemOf(
+export function itemOf(
   key: Uint8Array,
   json: VersionJson,
   value: Uint8Array = bytesOfJson("value", json) ?? new Uint8Array(0),

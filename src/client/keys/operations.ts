@@ -26,6 +26,7 @@ import {
   type PutCommand,
   type RangeRequest,
 } from "../../wire/mod.ts";
+import type { ConditionFailed, DeleteResult } from "../calls.ts";
 import type { Consistency, Operation } from "../operation.ts";
 import { requireValid } from "../outcomes.ts";
 import { KeyValue } from "./key_value.ts";
@@ -89,6 +90,15 @@ export function deleteRangeOperation(range: KeyRange): Operation<CommandResult> 
   return write("delete a range of keys", range.start.length + (range.end?.length ?? 0), (writer) =>
     writeDeleteRange(writer, range),
   );
+}
+
+/** Null if the condition of the write held. */
+export function conditionFailureOf({ status, revision, modRevision }: CommandResult): ConditionFailed | null {
+  return status === "ok" ? null : { ok: false, revision, modRevision };
+}
+
+export function deleteResultOf({ revision, changed }: CommandResult): DeleteResult {
+  return { ok: true, revision, deleted: changed };
 }
 
 /** A null `revision` reads the current value. */
@@ -208,5 +218,3 @@ function write(operationName: string, bytes: number, encode: Operation<unknown>[
     decode: readResult,
   };
 }
-
-/** Rejects locally a request that every node would reject. */

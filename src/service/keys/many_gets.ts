@@ -8,15 +8,18 @@ import { type Batch, type Call, newestRevision, submit } from "../call.ts";
 import { pieceSizesOf } from "../limits.ts";
 import { isResponseTooLarge } from "../errors.ts";
 
-/** All pieces are read at one revision. If that is compacted meanwhile, the rest is read at the newest revision. */
+/** All pieces are read at one revision. If that is compacted meanwhile, gets of the current revision continue at the newest. */
 export class ManyGets {
   /** The keys that remain; null before the first piece. */
   private keys: Uint8Array[] | null = null;
   private revision: number | null = null;
   private keysPerPiece = 1;
 
-  /** `gets` are linearizable gets of the current revision. */
-  constructor(private readonly gets: Batch) {}
+  /** `gets` are gets at the revision `pinned`, or with null, linearizable gets of the current revision. */
+  constructor(
+    private readonly gets: Batch,
+    private readonly pinned: number | null = null,
+  ) {}
 
   /** The responses to one or more of the remaining gets. They count in the call's reservation. */
   async next(call: Call): Promise<ByteReader> {
@@ -32,7 +35,7 @@ export class ManyGets {
         if (piece !== null) return piece;
       } catch (error) {
         const isCompacted = error instanceof ProaError && error.code === "COMPACTED";
-        if (!isCompacted || call.context.clock.now() >= call.deadline) throw error;
+        if (!isCompacted || this.pinned !== null || call.context.clock.now() >= call.deadline) throw error;
         this.revision = null;
       }
     }
@@ -40,7 +43,7 @@ export class ManyGets {
 
   /** Removes the keys that it has read. Null if the piece was too large. Throws COMPACTED. */
   private async readPiece(call: Call, keys: Uint8Array[]): Promise<ByteReader | null> {
-    const revision = (this.revision ??= await newestRevision(call));
+    const revision = (this.revision ??= this.pinned ?? (await newestRevision(call)));
     const some = keys.slice(0, this.keysPerPiece);
     const writer = new ByteWriter();
     for (const key of some) writeGetAt(writer, { key, revision });

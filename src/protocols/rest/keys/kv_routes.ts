@@ -4,11 +4,14 @@ import { timeText } from "../../../lib/moment.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { writeKey } from "../../../service/keys/conditional_write.ts";
-import { countKeys, deleteKeys, listKeys, readKey } from "../../../service/keys/keys.ts";
+import { countKeys, deleteKeys, listKeys, type Read, readKey } from "../../../service/keys/keys.ts";
+import { searchKeys } from "../../../service/keys/search.ts";
+import { percentEncode } from "../../../lib/key_text.ts";
 import {
   type CommandResult,
   type KeyRange,
   commandHardLimits,
+  type RangeQuery,
   readGrantedLease,
   validateTtl,
 } from "../../../wire/mod.ts";
@@ -16,7 +19,7 @@ import type { Exchange } from "../request/exchange.ts";
 import { bytesResponse, emptyResponse, warnAbout, largeJsonResponse } from "../request/responses.ts";
 import { resolveAt } from "./at_parameter.ts";
 import { conditionOf, isListed, readConditions, tagOfRevision } from "./conditions.ts";
-import { rangePage } from "./kv_json.ts";
+import { type LazyPage, rangePage } from "./kv_json.ts";
 import { ttlOfText } from "./lease_routes.ts";
 import { idempotent } from "./idempotency.ts";
 import { routeHandlers } from "../request/handlers.ts";
@@ -117,16 +120,32 @@ async function deleteKey(exchange: Exchange, key: Uint8Array): Promise<Json<"del
 async function listRange(exchange: Exchange, query: Query<"GET /v1/kv">): Promise<ServerResponse> {
   const range = rangeOf(query, "list") ?? { start: new Uint8Array(0), end: null };
   const { limit = null, keys_only: keysOnly = false, consistency = "linearizable" } = query;
+  if (query.search !== undefined && query.count === true)
+    throw invalidRequest("list", "search and count are mutually exclusive", "count the keys of the pages");
   const at = query.at === undefined ? null : await resolveAt(exchange, query, "revision");
   const revision = at?.revision ?? query.revision ?? null;
-  const page = await listKeys(exchange, { ...range, limit, keysOnly, revision, consistency });
-  const counted = { ...range, revision: revision ?? page.revision, consistency };
-  const count = query.count === true && { count: await countKeys(exchange, counted) };
-  const json = { ...count, ...rangePage(page, { applied: page.applied, keysOnly }) };
+  const listing = { ...range, limit, keysOnly, revision, consistency };
+  const json =
+    query.search === undefined
+      ? await listedPage(exchange, listing, query.count === true)
+      : await searchedPage(exchange, listing, query.search);
   return largeJsonResponse(
     exchange,
     at === null ? json : { at_revision: at.revision, at_time: timeText(at.timeMs), ...json },
   );
+}
+
+async function listedPage(exchange: Exchange, listing: Read<RangeQuery>, hasCount: boolean): Promise<LazyPage> {
+  const page = await listKeys(exchange, listing);
+  const counted = { ...listing, revision: listing.revision ?? page.revision };
+  const count = hasCount && { count: await countKeys(exchange, counted) };
+  return { ...count, ...rangePage(page, { applied: page.applied, keysOnly: listing.keysOnly }) };
+}
+
+async function searchedPage(exchange: Exchange, listing: Read<RangeQuery>, text: Uint8Array): Promise<LazyPage> {
+  const { next, applied, ...page } = await searchKeys(exchange, listing, text);
+  const json = rangePage({ ...page, more: next !== null, lastKey: null }, { applied, keysOnly: listing.keysOnly });
+  return next === null ? json : { ...json, next: percentEncode(next) };
 }
 
 async function deleteRange(exchange: Exchange, query: Query<"DELETE /v1/kv">): Promise<Json<"deleteResult">> {
@@ -153,7 +172,7 @@ const conditionHint = ["see the key's current value and revision: ", proa`kv get
 /** Whether the query names one key. Throws INVALID_REQUEST if it also has a parameter of a range. */
 function hasKey<Q extends { readonly key?: Uint8Array }>(query: Q): query is Q & { readonly key: Uint8Array } {
   if (query.key === undefined) return false;
-  const other = ["prefix", "start", "end", "limit", "keys_only", "count"].find((name) => name in query);
+  const other = ["prefix", "start", "end", "limit", "keys_only", "count", "search"].find((name) => name in query);
   if (other !== undefined) throw invalidRequest("read the request", `key and ${other} are mutually exclusive`);
   return true;
 }
