@@ -40,7 +40,15 @@ export async function explain(thrown: ProaError, failed: FailedCommand): Promise
   if (!failed.isClient) return error;
   const parts = [(await hintForCause(error, failed)) ?? error.hintParts].flat();
   if (parts.length === 0) return error;
-  return error.with({ hint: parts.flatMap((part) => (typeof part === "string" ? part : render(part, error, failed))) });
+  const rendered = parts.flatMap((part) => (typeof part === "string" ? part : render(part, error, failed)));
+  return error.with({ hint: withoutRepeats(rendered) });
+}
+
+/** The grants for several keys can widen to the same grant for their prefix. */
+function withoutRepeats(parts: readonly HintPart[]): readonly HintPart[] {
+  const isRepeat = (at: number): boolean =>
+    parts[at - 1] === " && " && JSON.stringify(parts[at]) === JSON.stringify(parts[at - 2]);
+  return parts.filter((_, at) => !isRepeat(at) && !isRepeat(at + 1));
 }
 
 /** A node that had no time to respond is not down. */
