@@ -102,6 +102,7 @@ export const keyRoutes = {
     summary: "Run an if/then/else transaction in one revision",
     needs: "keys",
     takesId: true,
+    query: { large: flag("raises the limits to 32,000 comparisons and operations, and to 7.5 MiB") },
     bodyBytesMax: "batchBytesMax",
     action: "run the transaction",
     body: "txn",

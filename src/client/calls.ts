@@ -92,7 +92,10 @@ export interface LeaseOptions {
 }
 
 export interface SizeOptions {
-  /** Raises the limit on the value from 1 MiB to 7.5 MiB, to write back a value that came through the etcd API. */
+  /**
+   * Raises the limit on a value from 1 MiB to 7.5 MiB, to write back a value that came through the etcd API. A transaction may
+   * then have 32,000 comparisons and steps, and 7.5 MiB.
+   */
   readonly large?: boolean | undefined;
 }
 

@@ -1,12 +1,21 @@
 /** The interface that every client command and query implements for encoding and decoding. */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
+import type { RequestId } from "../wire/mod.ts";
 
 /**
  * `linearizable` sees every acknowledged write. `lease` does the same with lower latency, assuming bounded clock drift.
  * `stale` reads the local state of the contacted node.
  */
 export type Consistency = "linearizable" | "lease" | "stale";
+
+/** Identifies a write across calls. */
+export interface Repeatable {
+  /** Null lets the client choose the id, which the error of an unknown outcome then reports. */
+  readonly id: RequestId | null;
+  /** Replaces the digest of the commands when a node compares a retry with the first request. */
+  readonly fingerprint: number;
+}
 
 export interface Operation<T> {
   readonly kind: "write" | "read";
@@ -16,8 +25,10 @@ export interface Operation<T> {
   readonly operationName: string;
   /** The approximate size of the request or its response in a frame. */
   readonly bytes: number;
-  /** Set for a put above the default limit on values. Such a put fills a frame of its own. */
+  /** Set for a put or a transaction above the default limits. Its `bytes` must fill a frame of its own. */
   readonly hasLargeValue?: boolean;
+  /** Set for a write that its caller may repeat under the same id. Its `bytes` must fill a frame of its own. */
+  readonly once?: Repeatable | undefined;
   /** Appends exactly one command or query, again for each retry. Throws a {@link ProaError} if it is invalid. */
   encode(writer: ByteWriter): void;
   /** Decodes exactly one result, and keeps no view of the reader's buffer. Throws a `CorruptError`. */

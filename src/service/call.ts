@@ -31,7 +31,7 @@ export interface Call {
   readonly check?: Check | undefined;
   /** Makes the write of this call safe to retry. */
   readonly idempotency?: { readonly id: RequestId; readonly fingerprint: Uint8Array | null } | undefined;
-  /** Allows a value as large as the etcd API can store. */
+  /** Allows a value or a transaction as large as the etcd API can store. */
   readonly hasLargeValue?: boolean;
   /** Keeps the memory for the results of this call. Without it, they are counted only until the end of their turn. */
   readonly memory?: Reservation | undefined;

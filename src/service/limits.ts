@@ -19,6 +19,8 @@ export interface ServiceLimits {
   readonly jsonBytesMax: number;
   /** The largest body of a batch of operations: the size of a binary protocol message, in base64. Bytes. */
   readonly batchBytesMax: number;
+  /** The same for a transaction that is marked as large. Bytes. */
+  readonly largeTxnBytesMax: number;
   /** The keys and values in the response to a batch, as JSON. Bytes. */
   readonly batchResponseBytesMax: number;
   /** The keys and values in an etcd response that is assembled in memory. Bytes. */
@@ -65,6 +67,7 @@ export const defaultServiceLimits: ServiceLimits = {
   valueBytesMax: 1024 * 1024,
   jsonBytesMax: 64 * 1024,
   batchBytesMax: 6 * 1024 * 1024,
+  largeTxnBytesMax: 12 * 1024 * 1024,
   batchResponseBytesMax: 32 * 1024 * 1024,
   rangeResponseBytesMax: 512 * 1024 * 1024,
   receivingBytesMax: receivingBytesMaxFor(Infinity),
@@ -89,6 +92,7 @@ export const runtimeBytes = 128 * 1024 * 1024;
 /** The default limits, lowered to fit a memory limit. Building a response takes several times its size. */
 export function serviceLimitsFor(memoryLimitBytes: number): ServiceLimits {
   const { workBytesMax, readBytesMax, rangeResponseBytesMax, heldBytesMax } = defaultServiceLimits;
+  const { batchBytesMax, largeTxnBytesMax } = defaultServiceLimits;
   return {
     ...defaultServiceLimits,
     memoryLimitBytes,
@@ -97,6 +101,7 @@ export function serviceLimitsFor(memoryLimitBytes: number): ServiceLimits {
     heldBytesMax: Math.min(heldBytesMax, Math.max(16 * 1024 * 1024, memoryLimitBytes / 8)),
     rangeResponseBytesMax: Math.min(rangeResponseBytesMax, memoryLimitBytes / 32),
     receivingBytesMax: receivingBytesMaxFor(memoryLimitBytes),
+    largeTxnBytesMax: Math.min(largeTxnBytesMax, Math.max(batchBytesMax, Math.floor(memoryLimitBytes / 32))),
   };
 }
 

@@ -16,13 +16,12 @@ import { groupZero } from "./group.ts";
 import type { ServiceLimits } from "./limits.ts";
 import type { ServiceRequest } from "./request.ts";
 
-type Sizes = "native" | "largeValues" | "ceilings";
+type Sizes = "native" | "ceilings";
 
 export class Validator {
   /** Indexed by feature level. Only the space `default` accepts commands that change the cluster. */
   private readonly byLevel: Record<Sizes, { readonly cluster: CommandLimits; readonly spaces: CommandLimits }[]> = {
     native: [],
-    largeValues: [],
     ceilings: [],
   };
 
@@ -37,8 +36,7 @@ export class Validator {
     if (isFromLeader === true) return null; // checked when it is proposed
     // A forwarded request was checked against the limits of its protocol by the first node.
     const isForwarded = hops > 0 && (caller.user === null || caller.isForwarded);
-    const sizes =
-      hasOwnLimits === true || isForwarded ? "ceilings" : request.hasLargeValue === true ? "largeValues" : "native";
+    const sizes = hasOwnLimits === true || isForwarded || request.hasLargeValue === true ? "ceilings" : "native";
     const check =
       kind === "write" ? validateCommands(body, this.commandLimits(group, sizes, level)) : validateQueries(body);
     if (!check.ok) return check;
@@ -76,7 +74,6 @@ export class Validator {
     if (known === undefined) {
       const cluster = {
         ...(sizes === "ceilings" ? commandHardLimits : { valueBytesMax: this.limits.valueBytesMax }),
-        ...(sizes === "largeValues" && { valueBytesMax: commandHardLimits.valueBytesMax }),
         level,
         checkRules,
       };

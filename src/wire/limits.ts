@@ -34,10 +34,20 @@ export interface CommandLimits {
 export const defaultCommandLimits: CommandLimits = { valueBytesMax: 1024 * 1024 };
 
 /**
- * The upper bounds for commands from the etcd API, which checks requests against its own settings first. A log entry
- * must fit into one frame between nodes, which has at most 8 MiB.
+ * The upper bounds for requests that are marked as large, and for commands from the etcd API, which checks requests against
+ * its own settings first. A log entry must fit into one frame between nodes, which has at most 8 MiB.
  */
 export const commandHardLimits = { valueBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 0xffff } as const;
+
+/** The limits of a transaction that is marked as large. Its log entry needs the feature level `etcd`. */
+export const largeTxnLimits = {
+  /** Comparisons and operations together. A node checks them in one turn, which takes up to 32,768. */
+  partsMax: 32_000,
+  /** The encoded transaction. */
+  bytesMax: commandHardLimits.valueBytesMax,
+  /** The keys that an apply or a revert writes in one revision. The other parts are left for comparisons. */
+  keysMax: 10_000,
+} as const;
 
 /** Whether only the etcd API, or a put that is marked as large, can write `value`. */
 export function isLargeValue(value: Uint8Array): boolean {

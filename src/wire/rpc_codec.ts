@@ -41,7 +41,10 @@ export interface RpcRequestHeader {
   readonly count: number;
   /** A delegation token that identifies the user of a forwarded request, if the cluster has users. */
   readonly proof?: string;
-  /** Allows values as large as the etcd API can store. Compatibility (0.3.0): nodes reject such a frame. */
+  /**
+   * Allows values and transactions as large as the etcd API can store. Compatibility (0.3.0): nodes reject such a frame.
+   * Compatibility (0.5.0): nodes allow only the values.
+   */
   readonly hasLargeValue?: boolean | undefined;
 }
 

@@ -17,6 +17,7 @@ import { expectEnd } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { beginBodyCommand, CommandCursor, endBodyCommand, writeBodyCommand } from "./command_codec.ts";
 import {
+  largeTxnLimits,
   type ValidationFailure,
   validateKeyLength,
   validateRange,
@@ -96,6 +97,22 @@ export function writeTxn(
   writer.bytes(then);
   writer.bytes(otherwise);
   endBodyCommand(writer, start);
+}
+
+/** The encoding of a valid transaction within {@link largeTxnLimits}. Throws TOO_LARGE. */
+export function encodeLargeTxn(txn: Txn): Uint8Array {
+  const parts = txn.compare.length + operationCount(txn.then) + operationCount(txn.else);
+  throwIfInvalid(validateCount("comparisons and operations", parts, largeTxnLimits.partsMax));
+  const writer = new ByteWriter();
+  writeTxn(writer, txn, largeTxnLimits.partsMax);
+  throwIfInvalid(validateCount("bytes", writer.length, largeTxnLimits.bytesMax));
+  return writer.peek();
+}
+
+function operationCount(branch: Uint8Array): number {
+  let count = 0;
+  for (const operation = new CommandCursor(branch); operation.next();) count++;
+  return count;
 }
 
 /** Appends the number of comparisons or of results. */
@@ -207,8 +224,7 @@ function validateBranch(
   validateOperation: (operation: CommandCursor) => ValidationFailure | null,
   countMax: number,
 ): ValidationFailure | null {
-  let count = 0;
-  for (const operation = new CommandCursor(branch); operation.next();) count++;
+  const count = operationCount(branch);
   if (count > countMax) return validateCount("operations in a branch", count, countMax);
   for (const operation = new CommandCursor(branch); operation.next();) {
     const failure = validateOperation(operation);

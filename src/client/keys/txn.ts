@@ -1,10 +1,14 @@
 /** Transactions of the client library: comparisons, and one of two lists of operations, in one revision. */
 import { assert } from "../../lib/assert.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
-import { CorruptError } from "../../lib/errors.ts";
+import { ByteWriter, written } from "../../lib/byte_writer.ts";
+import { CorruptError, ProaError } from "../../lib/errors.ts";
 import {
+  commandHardLimits,
   defaultCommandLimits,
+  encodeLargeTxn,
+  isLargeValue,
+  txnOperationsMax,
   leaseError,
   readResult,
   readTxnResult,
@@ -13,9 +17,11 @@ import {
   writeTxn,
   writeTxnQuery,
 } from "../../wire/mod.ts";
-import type { CompareRelation, Comparison } from "../../wire/mod.ts";
+import type { CommandLimits, CompareRelation, Comparison } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
-import { invalidCall, requireValid } from "../outcomes.ts";
+import type { SizeOptions } from "../calls.ts";
+import { invalidCall, outcomeError, requireValid } from "../outcomes.ts";
+import { frameBytesMax } from "../rpc/frame.ts";
 import { bytesOf, type Bytes, type KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation, rangeOperation } from "./operations.ts";
 import type { RangePage } from "./operations.ts";
@@ -74,21 +80,29 @@ export interface TxnOutcome {
 }
 
 /** Throws a {@link NotAppliedError} if the transaction is invalid. */
-export function txnOperation(txn: Txn): Operation<TxnOutcome> {
+export function txnOperation(
+  txn: Txn,
+  { large = false, once }: SizeOptions & Pick<Operation<unknown>, "once"> = {},
+): Operation<TxnOutcome> {
   // Another list, such as etcd's `compare`, holds conditions or steps.
   checkFields(txn, txnShape, "transaction", (name, value) => Array.isArray(value) || isCondition(name, value));
-  const branches = { then: (txn.then ?? []).map(stepOf), else: (txn.else ?? []).map(stepOf) };
-  const encoded = new ByteWriter();
+  const stepsOf = (steps: readonly TxnStep[] = []): readonly Step[] => steps.map((step) => stepOf(step, large));
+  const branches = { then: stepsOf(txn.then), else: stepsOf(txn.else) };
   const compare = (txn.if ?? []).map(comparisonOf);
   const parts = { compare, then: bytesOfSteps(branches.then), else: bytesOfSteps(branches.else) };
-  writeTxn(encoded, parts);
-  const command = encoded.take();
-  requireValid(validateTxn(parts, (operation) => validateOperation(operation, defaultCommandLimits)));
+  const command = large ? encodeLarge(parts) : written(writeTxn, parts);
+  const limits: CommandLimits = large ? commandHardLimits : defaultCommandLimits;
+  requireValid(validateTxn(parts, (operation) => validateOperation(operation, limits), limits.txnOperationsMax));
+  // Compatibility (0.3.0): a node rejects the mark, so only a transaction that may need it has it.
+  const longest = Math.max(compare.length, branches.then.length, branches.else.length);
+  const isLarge = large && (longest > txnOperationsMax || isLargeValue(command));
   return {
     kind: "write",
     consistency: "linearizable",
     operationName: "run the transaction",
-    bytes: command.length,
+    bytes: isLarge || once !== undefined ? Math.max(command.length, frameBytesMax) : command.length,
+    hasLargeValue: isLarge,
+    once,
     encode: (writer) => writer.bytes(command),
     decode: (reader) => {
       const result = readResult(reader);
@@ -125,7 +139,15 @@ const targets: Shape = {
 };
 const conditionShape: Shape = { ...targets, key: "checked", every: "checked", is: ["=", "!=", "<", ">"] };
 
-function stepOf(step: TxnStep): Step {
+function encodeLarge(txn: Parameters<typeof encodeLargeTxn>[0]): Uint8Array {
+  try {
+    return encodeLargeTxn(txn);
+  } catch (error) {
+    throw error instanceof ProaError ? outcomeError(error) : error;
+  }
+}
+
+function stepOf(step: TxnStep, large: boolean): Step {
   checkFields(step, stepShape, "transaction step", (name, value) => name === "ttlMs" || isCondition(name, value));
   onlyField(step, stepKinds, "transaction step");
   if ("put" in step) {
@@ -133,7 +155,7 @@ function stepOf(step: TxnStep): Step {
     if (!Number.isSafeInteger(lease) || lease < 0)
       throw invalidCall(`Cannot put: lease is ${lease}, not the id of a lease`);
     const command = { key: bytesOf(step.put), value: bytesOf(step.value, "value"), ifRevision: null, lease };
-    return { kind: "write", operation: putOperation(command) };
+    return { kind: "write", operation: putOperation(command, { large }) };
   }
   if ("get" in step) return { kind: "get", operation: getOperation(bytesOf(step.get), latest) };
   if ("delete" in step) {

@@ -116,7 +116,10 @@ export class Frame implements RouteWaiter {
    * queries in it.
    */
   encode(writer: ByteWriter): number {
-    const { id, kept, calls } = this;
+    const { kept, calls } = this;
+    const { once } = this.first;
+    // The node fills in the owner.
+    const id = this.id && once ? { ...this.id, origin: { fingerprint: once.fingerprint, owner: 0 } } : this.id;
     if (id !== null && kept !== null) {
       writeOnce(writer, { ...id, commands: kept });
       return 1;

@@ -4,7 +4,14 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { attemptText, CorruptError, ProaError } from "../../lib/errors.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
-import { defaultCommandLimits, onceStatusError, readResult, type RpcResponse, type RequestId } from "../../wire/mod.ts";
+import {
+  defaultCommandLimits,
+  onceStatusError,
+  readResult,
+  requestIdText,
+  type RpcResponse,
+  type RequestId,
+} from "../../wire/mod.ts";
 import {
   closedError,
   corruptResponseError,
@@ -198,8 +205,8 @@ export class CallPipeline {
     }
     if (!frame.isWaiting) return;
     frame.removeEnded();
-    const { kind, consistency, hasLargeValue } = frame.first;
-    if (kind === "write") frame.id ??= this.ids?.next(router.appliedIndex) ?? null;
+    const { kind, consistency, hasLargeValue, once } = frame.first;
+    if (kind === "write") frame.id ??= once?.id ?? this.ids?.next(router.appliedIndex) ?? null;
     writer.reset();
     const count = frame.encode(writer);
     for (const call of frame.calls) if (call.phase === "waiting") call.phase = "sent";
@@ -255,6 +262,7 @@ export class CallPipeline {
       const result = readResult(new ByteReader(body));
       const sessionError = onceStatusError(result.status);
       if (sessionError === null) this.settle(frame, new ByteReader(result.body ?? new Uint8Array()));
+      else if (frame.first.once?.id) this.failAll(frame, () => sessionError); // an earlier call may have used the id
       else if (frame.attempts.isUncertain) {
         frame.attempts.lost.push(attemptOf(endpoint, failureOfError(sessionError)));
         if (sessionError.applied === "no") this.failAsUnknown(frame);
@@ -359,7 +367,7 @@ export class CallPipeline {
   }
 
   private fail(call: Call, error: ProaError): void {
-    if (this.end(call)) call.reject(outcomeError(error));
+    if (this.end(call)) call.reject(outcomeError(withRequestId(error, call)));
   }
 
   /** Returns false if the call has already ended. */
@@ -392,6 +400,16 @@ function interruptedWrite({ operation, frame }: Call, why: string, cause?: unkno
     attempts,
     tried: [...attempts.map(attemptText), why],
     cause,
+  });
+}
+
+/** Tells the caller of a repeatable write how to learn its outcome. */
+function withRequestId(error: ProaError, { operation, frame }: Call): ProaError {
+  if (operation.once === undefined || error.code !== "OUTCOME_UNKNOWN" || !frame?.id) return error;
+  const requestId = requestIdText(frame.id);
+  return error.with({
+    requestId,
+    hint: `repeat the call with the requestId ${requestId}: it takes effect at most once`,
   });
 }
 

@@ -12,6 +12,7 @@ import {
   type KeyState,
   leaseError,
   type EncodedRange,
+  encodeLargeTxn,
   type RangeQuery,
   readGetResponse,
   readCountResponse,
@@ -82,7 +83,7 @@ export async function runTransaction(
   call: Call,
   txn: Txn,
 ): Promise<{ readonly revision: number; readonly body: Uint8Array }> {
-  const result = await submitCommand(call, written(writeTxn, txn));
+  const result = await submitCommand(call, call.hasLargeValue === true ? encodeLargeTxn(txn) : written(writeTxn, txn));
   const error = leaseError("run the transaction", result);
   if (error !== null) throw error;
   assert(result.body !== undefined, "the result of a transaction has no body");

@@ -6,6 +6,7 @@ import { Rights } from "../../auth/rights.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { compareBytes, nextStart, successor } from "../../lib/key_order.ts";
 import { costOf } from "../../lib/memory/mod.ts";
+import { pageSize } from "../../lib/simulation.ts";
 import { substringMatcher } from "../../lib/substring.ts";
 import {
   type KeyRange,
@@ -122,7 +123,7 @@ function readStep(
   return query(
     { ...call, memory: undefined, pageBytesMax: pieceSizesOf(call.context.limits).page },
     consistency,
-    (writer) => writeRange(writer, { start, end, revision, limit: stepKeysMax, keysOnly: true }),
+    (writer) => writeRange(writer, { start, end, revision, limit: pageSize(stepKeysMax), keysOnly: true }),
     (response, applied) => {
       const page = readEncodedRange(response);
       const items: RangeItem[] = [];

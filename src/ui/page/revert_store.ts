@@ -74,13 +74,12 @@ export class HttpRevertStore implements RevertStore {
     return this.queued(async () => {
       const response = await api.call("PUT /v1/kv", input, this.options);
       if (!response.ok && response.code === "PRECONDITION_FAILED") return { ok: false };
-      if (!response.ok && response.code === "TOO_LARGE") throw new NotAppliedError("TOO_LARGE", response.message);
-      writeResultOf(response);
+      writeResultOf(response, true);
       return { ok: true };
     });
   }
 
-  txn(txn: RevertTxn): Promise<{ readonly succeeded: boolean }> {
+  txn(txn: RevertTxn, { large }: { readonly large: boolean }): Promise<{ readonly succeeded: boolean }> {
     return this.queued(async () => {
       const compare = txn.if.map(({ key, modRevision }) => ({
         key_b64: base64(key),
@@ -93,7 +92,8 @@ export class HttpRevertStore implements RevertStore {
           ? { op: "del", key_b64: base64(step.delete) }
           : { op: "put", key_b64: base64(step.put), value_b64: base64(step.value), lease: step.lease || undefined },
       );
-      return writeResultOf(await api.call("POST /v1/txn", { body: { compare, then } }, this.options));
+      const input = { query: { large: large || undefined }, body: { compare, then } };
+      return writeResultOf(await api.call("POST /v1/txn", input, this.options), large);
     });
   }
 
@@ -112,8 +112,15 @@ export class HttpRevertStore implements RevertStore {
   }
 }
 
-function writeResultOf<T>(response: api.ApiResponse<T>): T {
-  if (!response.ok && response.code === "LEASE_NOT_FOUND") throw new NotAppliedError(response.code, response.message);
+/** Throws the rejections that a revert handles as `NotAppliedError`. */
+function writeResultOf<T>(response: api.ApiResponse<T>, isLarge: boolean): T {
+  if (response.ok) return response.value;
+  const { code, message } = response;
+  if (
+    code === "LEASE_NOT_FOUND" ||
+    (isLarge && (code === "TOO_LARGE" || code === "INVALID_REQUEST" || code === "UPGRADE_NEEDED"))
+  )
+    throw new NotAppliedError(code, message);
   return api.orThrow(response);
 }
 

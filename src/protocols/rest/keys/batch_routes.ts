@@ -23,9 +23,10 @@ const invalid = invalidRequestTo(
 
 export const batchHandlers = routeHandlers({
   "POST /v1/batch": (exchange, { body }) => runBatch(exchange, body),
-  async "POST /v1/txn"(exchange, { body }) {
+  async "POST /v1/txn"(exchange, { body, query }) {
     const txn = txnOfJson(body);
-    return largeJsonResponse(exchange, txnResultJson(txn, await runTransaction(idempotent(exchange), txn)));
+    const call = idempotent(query.large === true ? { ...exchange, hasLargeValue: true } : exchange);
+    return largeJsonResponse(exchange, txnResultJson(txn, await runTransaction(call, txn)));
   },
 });
 

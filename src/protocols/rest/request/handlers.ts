@@ -54,7 +54,8 @@ export function bindHandlers<Name extends AnyRouteName, E extends Received>(
     const wrapper = async (exchange: E): Promise<ServerResponse> => {
       const { target } = exchange;
       const query = route.ignoresQuery === true ? {} : parseQuery(target.query, parameters, server);
-      const body = route.body === undefined || route.body === "bytes" ? undefined : await receiveJson(name, exchange);
+      const hasJson = route.body !== undefined && route.body !== "bytes";
+      const body = hasJson ? await receiveJson(name, exchange, query["large"] === true) : undefined;
       const result = await handler(exchange, { name: placeholderOf?.(target.path), query, body });
       return result instanceof ServerResponse ? result : server.json(exchange, result);
     };
@@ -72,11 +73,15 @@ function placeholderParser(route: AnyRouteName): ((path: string) => unknown) | u
 }
 
 /** Several times the values of the largest valid batch or transaction. Parsing millions of values blocks the node. */
-const valuesMax = 65_536;
+const ordinaryValuesMax = 65_536;
+/** Enough for a comparison and a put of each key of a revert. */
+const largeValuesMax = 2 * ordinaryValuesMax;
 
-async function receiveJson(name: AnyRouteName, { context, request, deadline, memory }: Received): Promise<unknown> {
+async function receiveJson(name: AnyRouteName, received: Received, isLarge: boolean): Promise<unknown> {
+  const { context, request, deadline, memory } = received;
   const { action = "", bodyBytesMax: max = "jsonBytesMax", parsesBody }: RouteDefinition = allRoutes[name];
-  const bytesMax = typeof max === "number" ? max : context.limits[max];
+  const bytesMax = typeof max === "number" ? max : context.limits[isLarge ? "largeTxnBytesMax" : max];
+  const valuesMax = isLarge ? largeValuesMax : ordinaryValuesMax;
   const bodyRequest = { action, what: "the body", bytesMax, deadline, memory, cost: "jsonWrite" } as const;
   const body = await context.bodies.receive(request, bodyRequest);
   if (parsesBody !== true) return parseBody(name, body);
