@@ -31,6 +31,8 @@ export type {
   WriteResult as Written,
 } from "./client/calls.ts";
 export type { Admin, AdminCallOptions, MemberChangeOptions, MemberReference } from "./client/admin.ts";
+export type { Conflict } from "./client/apply/conflicts.ts";
+export type { ApplyConflict, ApplyOptions, ApplyResult } from "./client/apply/from_object.ts";
 export type { Json as ApiJson } from "./api/types.ts";
 export type { Client } from "./client/client.ts";
 export { KeyValue, type Bytes, type KeyStamps } from "./client/keys/key_value.ts";
@@ -60,7 +62,7 @@ export type { WaitCondition, WaitResult } from "./client/watch/wait_for.ts";
 export type { EnvironmentOptions } from "./client/environment.ts";
 export type { Election, Leader } from "./client/leases/election.ts";
 export { ValidationError, type Schema } from "./client/views/codec.ts";
-export type { Entry, FollowOptions, Update, View } from "./client/views/view.ts";
+export type { Entry, FollowOptions, Update, Values, View } from "./client/views/view.ts";
 export type { GrantedLease } from "./wire/mod.ts";
 export {
   ProaError,

@@ -38,6 +38,7 @@ const implementations: { readonly [Name in CommandName]: () => Promise<Implement
   "kv batch": async () => (await import("./kv/batch.ts")).batch,
   "kv watch": async () => (await import("./kv/watch.ts")).watch,
   "kv export": async () => (await import("./kv/export.ts")).exportKeys,
+  "kv apply": async () => (await import("./kv/apply.ts")).apply,
   "kv import": async () => (await import("./kv/import_input.ts")).importKeys,
   "lease grant": async () => (await import("./lease/subcommands.ts")).grant,
   "lease keepalive": async () => (await import("./lease/keepalive.ts")).keepalive,

@@ -47,6 +47,8 @@ export const shapes = {
   },
   tls: { ca: "checked", cert: "checked", key: "checked", mode: "checked", clientCertificates: "checked" },
   put: { ...call, ifAbsent: "boolean", ifRevision: "number", lease: "number", ttlMs: "number", large: "boolean" },
+  txn: { ...call, large: "boolean" },
+  apply: { ...call, dryRun: "boolean", ifRevision: "number", allowEmpty: "boolean", requestId: "string" },
   delete: { ...call, ifRevision: "number" },
   get: { ...read, revision: "number", at: "checked" },
   range: { ...read, revision: "number", at: "checked", limit: "number", keysOnly: "boolean", search: "checked" },

@@ -73,6 +73,7 @@ import {
   shapes,
   wrongType,
 } from "./arguments.ts";
+import { type ApplyConflict, applyObject, type ApplyOptions, type ApplyResult } from "./apply/from_object.ts";
 import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
@@ -219,9 +220,20 @@ export class Client {
   }
 
   /** Runs `then` if all conditions in `if` hold, otherwise `else`, atomically and in one revision. */
-  async txn(txn: Txn, options: CallOptions = {}): Promise<TxnOutcome> {
-    checkFields(options, shapes.call, "txn options", isCondition);
-    return this.run(txnOperation(txn), options);
+  async txn(txn: Txn, options: CallOptions & SizeOptions = {}): Promise<TxnOutcome> {
+    checkFields(options, shapes.txn, "txn options", isCondition);
+    return this.run(txnOperation(txn, { large: options.large }), options);
+  }
+
+  /**
+   * Makes the keys under `prefix` equal to `values` in one revision, or changes nothing. Nested names are joined by `/`.
+   * Strings and bytes are stored as they are, null is skipped, and other values are stored as JSON. Locks and keys with a
+   * lease are left alone. `timeoutMs` applies to each request. Rejects with TOO_LARGE above 10,000 changes or 7.5 MiB.
+   */
+  apply(prefix: string, values: object, options?: ApplyOptions & { ifRevision?: undefined }): Promise<ApplyResult>;
+  apply(prefix: string, values: object, options: ApplyOptions): Promise<ApplyResult | ApplyConflict>;
+  apply(prefix: string, values: object, options: ApplyOptions = {}): Promise<ApplyResult | ApplyConflict> {
+    return applyObject({ client: this, clock: this.clock }, prefix, values, options);
   }
 
   /** Reads one page of a key's retained versions, newest first. */

@@ -6,6 +6,7 @@ export const markNames = [
   "backup: space fetched from its host",
   "backup: space missing",
   "batch: gets read in pieces",
+  "client: apply starts again",
   "client: cluster was restored",
   "client: copy loaded again",
   "client: frame split",

@@ -1,4 +1,4 @@
-/** Prints differences between values, for `kv diff`, `kv history` and the dry runs of `kv revert` and `kv import`. */
+/** Prints differences between values, for `kv diff`, `kv history`, `kv apply` and the dry runs of `kv revert` and `kv import`. */
 import { structuredPatch } from "diff";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { jsonLine, out, type Output } from "../../output/output.ts";
@@ -32,20 +32,21 @@ export async function printChanges(
   const counts = { added: 0, changed: 0, deleted: 0 };
   const listed: object[] = [];
   for await (const change of changes) {
-    const { key, before, after } = change;
-    const type = typeOf(change);
-    counts[type]++;
+    counts[typeOf(change)]++;
     if (output.mode === "table") out(changeText(change, { output, keysOnly }));
-    else {
-      const values = keysOnly
-        ? {}
-        : { ...(before && jsonBytes("before", before.value)), ...(after && jsonBytes("after", after.value)) };
-      listed.push({ type, ...jsonBytes("key", key), ...values });
-    }
+    else listed.push(changeJson(change, { keysOnly }));
   }
   if (output.mode !== "table") out(jsonLine({ ...fields, ...counts, changes: listed }));
   output.note(`${counts.added} added, ${counts.changed} changed, ${counts.deleted} deleted`);
   return counts.added + counts.changed + counts.deleted;
+}
+
+export function changeJson(change: Change, { keysOnly }: { readonly keysOnly: boolean }): object {
+  const { key, before, after } = change;
+  const values = keysOnly
+    ? {}
+    : { ...(before && jsonBytes("before", before.value)), ...(after && jsonBytes("after", after.value)) };
+  return { type: typeOf(change), ...jsonBytes("key", key), ...values };
 }
 
 /** A line for the key, and the lines of its values that differ. */

@@ -346,7 +346,7 @@ const revert = command({
   description:
     "Undoes the changes that kv diff shows, by new writes: restores old values and deletes added keys. " +
     "Skips keys that were changed after --until, keys whose lease has ended, and the keys of locks; lists them and exits with 6. " +
-    "A large revert is not atomic, and can be repeated with the same revisions. --timeout applies to each request.",
+    "Up to 10,000 keys and 7.5 MiB are reverted in one revision. A larger revert is not atomic, and can be repeated with the same revisions. --timeout applies to each request.",
   args: { key: keyOrRange },
   options: {
     ...span,

@@ -1,28 +1,22 @@
 /** Implements `proa kv import` for files and directories. */
 import type { ImportFormat, Source } from "../../import/formats.ts";
-import { statSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
-import { directorySource } from "../../import/directory.ts";
-import { parseBound } from "../../input/key_encoding.ts";
-import { out, warn } from "../../output/output.ts";
+import { out } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import { badLine, type Pair } from "../../import/pair.ts";
 import { splitAtDuplicates, RepeatedKeys } from "../../import/repeated_keys.ts";
-import { sourceOf } from "../../import/source.ts";
 import { libraryClient } from "../../client/library.ts";
-import { readTextChunks } from "../../input/text_chunks.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
-import { jsonBytes, displayKey } from "../../../src/lib/key_text.ts";
-import { putOperation } from "../../../src/client/keys/operations.ts";
+import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { emptyPrefix, quoteWord } from "../../../src/lib/shell_quote.ts";
+import { emptyPrefix } from "../../../src/lib/shell_quote.ts";
 import { type CommandResult, keyText } from "../../../src/wire/mod.ts";
-import { revert } from "../../../src/client/keys/revert.ts";
+import { revertInBatches } from "../../../src/client/keys/revert.ts";
 import {
   dropFormerEntries,
   leasedVersions,
@@ -30,8 +24,20 @@ import {
   overStored,
   keysEndingInLease,
   warnOfLeaseIds,
+  warnOfLockEntry,
 } from "./import_leases.ts";
-import type { ValueSpool } from "./value_spool.ts";
+import {
+  type ImportInput,
+  type Item,
+  itemOf,
+  noteSkippedLines,
+  openSource,
+  prefixBytes,
+  readAll,
+  requireChosenNesting,
+  underPrefix,
+  unseparatedPrefix,
+} from "./import_source.ts";
 import type { Change } from "./changes.ts";
 import type { RequestOf } from "../index.ts";
 import type { WithPrefix } from "../../parser/key_prefix.ts";
@@ -39,10 +45,6 @@ import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { lockApiOf } from "../../../src/client/leases/lock_entries.ts";
 
 export type ImportRequest = WithPrefix<RequestOf<"kv import">>;
-
-interface Item extends Pair {
-  readonly operation: Operation<CommandResult>;
-}
 
 /** The progress of an import. */
 interface Progress {
@@ -60,16 +62,15 @@ export async function importFile(request: ImportRequest, context: Context): Prom
   const { prefix } = request;
   if (request.delete && prefix === undefined)
     throw usageError("kv import", `--delete needs --prefix; ${emptyPrefix} means every key`);
-  if (prefix !== undefined && /[\p{L}\p{N}]$/u.test(prefix) && !request.yes) {
-    const reason = `the prefix ${escapeText(prefix)} does not end with a separator`;
-    const hint = `use --prefix ${quoteWord(`${prefix}/`)}, or add --yes if that is intended`;
+  const unseparated = prefix === undefined || request.yes ? null : unseparatedPrefix(prefix);
+  if (unseparated !== null) {
+    const { reason, example, hint } = unseparated;
     if (request.delete && !request.dryRun)
-      throw usageError("kv import", `${reason}, so --delete would include keys such as ${escapeText(prefix)}2/a`, hint);
+      throw usageError("kv import", `${reason}, so --delete would include keys such as ${example}`, hint);
     context.output.note(`warning: ${reason}, and none is added; ${hint}`);
   }
-  const opened = await openSource(request);
-  const source =
-    prefix === undefined ? opened : underPrefix(opened, parseBound({ text: prefix, encoding: "text", verb: "import" }));
+  const opened = await openSource(request, "import");
+  const source = prefix === undefined ? opened : underPrefix(opened, prefixBytes(prefix, "import"));
   if (!request.delete || prefix === undefined) await importSource(source, request, context);
   else {
     using spool = new (await import("./value_spool.ts")).ValueSpool(context.runtime);
@@ -79,12 +80,7 @@ export async function importFile(request: ImportRequest, context: Context): Prom
       const hint = "dump all keys with their values, or import without --delete";
       throw badLine(line, `--delete needs the complete input, but ${reason}`, hint);
     }
-    if (opened.hasNested === true && request.from === undefined)
-      throw usageError(
-        "kv import",
-        "the JSON has nested objects",
-        "--flatten makes a key of each nested value, --from json stores each object as one value",
-      );
+    requireChosenNesting(opened, request, "import");
     if (request.dryRun) await showDryRun({ ...input, deletePrefix: prefix }, context);
     else await synchronize({ ...request, ...input, prefix }, context);
   }
@@ -94,75 +90,11 @@ export async function importFile(request: ImportRequest, context: Context): Prom
     context.output.note("each nested object is one JSON value; --flatten makes a key of each nested value");
 }
 
-async function openSource(request: ImportRequest): Promise<Source> {
-  const { file, from, flatten, keyColumn, valueColumn } = request;
-  const isDirectory = file !== "-" && statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
-  if (isDirectory && from !== undefined) throw usageError("kv import", "--from does not apply to a directory");
-  const source = isDirectory ? directorySource(file) : await sourceOf(readTextChunks(file), from ?? null, request);
-  if (flatten && !["json", "yaml", "toml", "ini"].includes(source.form))
-    throw usageError("kv import", `--flatten does not apply to ${source.form}`);
-  if ((keyColumn ?? valueColumn) !== undefined && source.form !== "csv" && source.form !== "tsv")
-    throw usageError("kv import", "--key-column and --value-column apply only to tables");
-  if (request.document !== undefined && source.form !== "yaml" && source.form !== "properties")
-    throw usageError("kv import", "--document applies only to YAML and Java properties");
-  return source;
-}
-
-/** Prepends `prefix` to each key. In a proa export it replaces the prefix of that export. */
-function underPrefix(source: Source, prefix: Uint8Array): Source {
-  const rekey = ({ command, ...pair }: Pair): Pair => {
-    const old = source.exportPrefix ?? new Uint8Array();
-    const skipped = Buffer.compare(command.key.subarray(0, old.length), old) === 0 ? old.length : 0;
-    if (command.key.length === 0 && pair.line > 0) throw badLine(pair.line, "the key is empty");
-    return { ...pair, command: { ...command, key: Buffer.concat([prefix, command.key.subarray(skipped)]) } };
-  };
-  return {
-    get form() {
-      return source.form;
-    },
-    titleLines: source.titleLines,
-    async *pairs() {
-      for await (const pairs of source.pairs()) yield pairs.map(rekey);
-    },
-  };
-}
-
 /** Writes the keys of `source` as they are read, or shows what that would change. */
 export async function importSource(source: Source, request: ImportRequest, context: Context): Promise<void> {
   if (!request.dryRun) return report(await run(source, request, context), context);
   using spool = new (await import("./value_spool.ts")).ValueSpool(context.runtime);
   await showDryRun({ ...(await readAll(source, request, context, spool)), deletePrefix: null }, context);
-}
-
-function noteSkippedLines({ titleLines }: Source, { output }: Context): void {
-  if (titleLines > 0) output.note(`the header is line ${titleLines + 1}: nothing above it is imported`);
-}
-
-/** Reads and validates the whole input. */
-async function readAll(
-  source: Source,
-  request: ImportRequest,
-  context: Context,
-  spool: ValueSpool,
-): Promise<ImportInput> {
-  noteSkippedLines(source, context);
-  const all: Pair[] = [];
-  const repeated = new RepeatedKeys();
-  for await (const pairs of source.pairs()) {
-    repeated.add(pairs);
-    for (const pair of pairs) {
-      itemOf(pair, request); // rejects what a node would reject
-      all.push({ ...pair, command: spool.keep(commandOf(pair, request)) });
-    }
-  }
-  if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
-  return { pairs: all, form: source.form, spool };
-}
-
-interface ImportInput {
-  readonly pairs: readonly Pair[];
-  readonly form: ImportFormat;
-  readonly spool: ValueSpool;
 }
 
 /** How many keys a dry run lists in `first`. */
@@ -220,7 +152,7 @@ async function synchronize(
   const kept: string[] = [];
   try {
     const additions = plan.extra.map((after) => ({ key: after.key, before: null, after }));
-    for await (const { key, outcome } of revert(client, additions))
+    for await (const { key, outcome } of revertInBatches(client, additions))
       if (outcome === "conflict") kept.push(escapeBytes(key));
     progress.revision = await client.revision();
   } catch (error) {
@@ -290,21 +222,11 @@ function report(
     { imported, skipped, deleted, unleased: dropped.lease || undefined, locks: dropped.lock || undefined, ...at },
     revision === null ? text : `${text} rev=${revision}`,
   );
-  if (suspect)
-    warn(`${escapeBytes(suspect)} looks like the entry of an etcd lock or election; without a lease it never expires`);
+  warnOfLockEntry(suspect);
   warnOfLeaseIds(endingInLease, context);
   if (dropped.lock > 0) context.output.note(`skipped ${dropped.lock} keys of locks`);
   if (dropped.lease > 0) context.output.note(`${dropped.lease} keys had a lease, and were imported without it`);
   if (dropped.flags > 0) context.output.note(`${dropped.flags} keys had flags, which proa does not keep`);
-}
-
-function commandOf({ command }: Pair, { ifAbsent }: ImportRequest): Pair["command"] {
-  return { ...command, ifRevision: command.ifRevision ?? (ifAbsent ? 0 : null) };
-}
-
-function itemOf(pair: Pair, request: ImportRequest): Item {
-  const action = pair.line === 0 ? `import the key "${displayKey(pair.command.key)}"` : `import line ${pair.line}`;
-  return { ...pair, operation: putOperation(commandOf(pair, request), { large: true, action }) };
 }
 
 async function write(client: Client, run: readonly Item[], form: ImportFormat, progress: Progress): Promise<void> {

@@ -8,6 +8,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { keyText } from "../../../src/wire/mod.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
+import { warn } from "../../output/output.ts";
 
 /** Compatibility (0.5.0): exports in these formats do not mark the keys that are named by their lease. */
 const formatsWithoutLeases: ReadonlySet<ImportFormat> = new Set(["json", "yaml", "env", "directory"]);
@@ -72,6 +73,11 @@ export async function dropFormerEntries<P extends Pair>(
 export function mayBeLockEntry({ command: { key, value, ttlMs }, dropped }: Pair, form: ImportFormat): boolean {
   const mayLackLease = !dropped && ttlMs === undefined && (formatsWithoutLeases.has(form) || value.length === 0);
   return mayLackLease && /\/(?!\d+$)[\da-f]{11,16}$/.test(keyText(key));
+}
+
+export function warnOfLockEntry(key: Uint8Array | undefined): void {
+  if (key !== undefined)
+    warn(`${escapeBytes(key)} looks like the entry of an etcd lock or election; without a lease it never expires`);
 }
 
 /** An import needs no read permission. */

@@ -1,9 +1,9 @@
-/** The subcommands of `proa kv` that stream: watch, export and import. */
-import { command, flag, option, optional, optionOr } from "../../parser/command.ts";
+/** The subcommands of `proa kv` that stream: watch, export, import and apply. */
+import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
-import { choice, duration, integer, text } from "../../parser/values.ts";
+import { choice, duration, integer, requestIdText, text } from "../../parser/values.ts";
 
 const watch = command({
   path: ["kv", "watch"],
@@ -100,6 +100,15 @@ const importFormats = [
   "tsv",
 ] as const;
 
+const from = option("format", choice(...importFormats), importFormats.join(", "), { defaultText: "detected" });
+
+const formatOptions = {
+  flatten: flag("make a key of each value in nested JSON, as for YAML and TOML"),
+  document: option("document", text, "one document of a YAML stream: its number from 1, or its Kubernetes [KIND/]NAME"),
+  keyColumn: option("name", text, "the column of a table that holds the keys"),
+  valueColumn: option("name", text, "the column of a table that holds the values"),
+};
+
 const importKeys = command({
   path: ["kv", "import"],
   readsThenWrites: true,
@@ -111,20 +120,13 @@ const importKeys = command({
     "export, etcdctl, consul and kubectl. Nested names are joined by slashes, lists " +
     "are stored as JSON, and null values are skipped. Records and tables have key and value, or key_b64 and " +
     "value_b64, and may have ttl, if_absent and if_rev. An import is not atomic; if it fails, it can be " +
-    "repeated. --timeout applies to each request.",
+    "repeated. kv apply writes a file in one revision. --timeout applies to each request.",
   args: { path: optional(text, "a file or directory; with --from etcd, also the client URL of a running etcd") },
   options: {
     file: optionOr("path", pathText, "-", "the same as the argument; - is stdin", "f"),
-    from: option("format", choice(...importFormats), importFormats.join(", "), { defaultText: "detected" }),
+    from,
     prefix: prefixOption("prepend this to every key; with the URL of an etcd, import only keys with this prefix"),
-    flatten: flag("make a key of each value in nested JSON, as for YAML and TOML"),
-    document: option(
-      "document",
-      text,
-      "one document of a YAML stream: its number from 1, or its Kubernetes [KIND/]NAME",
-    ),
-    keyColumn: option("name", text, "the column of a table that holds the keys"),
-    valueColumn: option("name", text, "the column of a table that holds the values"),
+    ...formatOptions,
     follow: flag("with the URL of an etcd: keep copying changes until Ctrl-C"),
     delete: flag("delete the keys under --prefix that are not in the input"),
     yes: flag(
@@ -151,4 +153,38 @@ const importKeys = command({
   ],
 });
 
-export const kvStreamCommands = [watch, exportKeys, importKeys];
+const apply = command({
+  path: ["kv", "apply"],
+  negativeAnswers: ["CHECK_FAILED"],
+  readsThenWrites: true,
+  writesManyKeys: true,
+  inSpace: true,
+  summary: "Make a prefix equal to a file or directory, in one revision",
+  description:
+    "Reads the formats of kv import. Writes the keys that differ and deletes the keys that the input lacks, all in one " +
+    "revision or not at all, and prints the command that undoes it. Locks and keys with a lease are left alone. " +
+    "Marks added keys with +, changed keys with ~ and deleted keys with -. One apply changes at most 10,000 keys " +
+    "and 7.5 MiB. If the outcome is unknown (exit 4), repeat the command with the --request-id from the message. " +
+    "--timeout applies to each request.",
+  args: { file: required(pathText, "a file or directory; - is stdin") },
+  options: {
+    prefix: { ...prefixOption("the keys to replace; it is prepended to every name of the input"), onRepeat: "reject" },
+    dryRun: flag("show the plan and its revision, without writing"),
+    values: flag("also show the old and the new values, which may be secrets"),
+    exitCode: flag("with --dry-run: exit with 7 if the keys differ from the input"),
+    ifRev: option("revision", integer(1), "only if no key under the prefix has changed since this plan, else exit 6"),
+    from,
+    ...formatOptions,
+    yes: flag("accept an empty input, an empty prefix, or a prefix without a final separator", "y"),
+    requestId: option("id", requestIdText, "repeat the apply with this id, from the message of exit 4"),
+  },
+  timeLimit: "step",
+  examples: [
+    { command: "proa kv apply app.yaml --prefix app/", description: "make app/ equal to the file" },
+    { command: "proa kv apply app.yaml --prefix app/ --dry-run", description: "the plan for a review, without values" },
+    { command: "proa kv apply app.yaml --prefix app/ --if-rev 41", description: "only the plan of revision 41" },
+    { command: "proa kv apply config/ --prefix app/ --dry-run --exit-code", description: "exit with 7 on drift" },
+  ],
+});
+
+export const kvStreamCommands = [watch, exportKeys, importKeys, apply];

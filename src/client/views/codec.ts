@@ -47,14 +47,14 @@ export const textCodec: Codec<string, string> = {
       : Promise.reject(
           new ValidationError(key, `expected a string, got ${typeName(value)}; json() stores other values`),
         ),
-  decode: (item) => tryConvert(item.key, () => item.text),
+  decode: (item) => new Promise((resolve) => resolve(convert(item.key, () => item.text))),
 };
 
 /** A write validates the value as it will be read back, so a field that JSON drops or changes is caught early. */
 export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefined): Codec<Output, Input> {
   if (schema !== undefined && !("~standard" in Object(schema))) throw wrongType("schema", "a Standard Schema", schema);
   const parse = async (key: Uint8Array, text: string): Promise<Output> => {
-    const value = await tryConvert(key, (): unknown => JSON.parse(text));
+    const value = convert(key, (): unknown => JSON.parse(text));
     if (schema === undefined) return value as Output;
     const result = await schema["~standard"].validate(value);
     if (result.issues === undefined) return result.value;
@@ -62,11 +62,16 @@ export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefin
   };
   return {
     async encode(key, value) {
-      const text = await tryConvert(key, () => JSON.stringify(value, rejectLossy));
+      const text = jsonText(key, value);
       return { text, value: await parse(key, text) };
     },
     decode: async (item) => parse(item.key, await textCodec.decode(item)),
   };
+}
+
+/** Throws a {@link ValidationError} for a value that JSON cannot hold. */
+export function jsonText(key: Uint8Array, value: unknown): string {
+  return convert(key, () => JSON.stringify(value, rejectLossy));
 }
 
 /** `JSON.stringify` would silently turn these values into null, `{}` or nothing. */
@@ -80,11 +85,11 @@ function rejectLossy(name: string, value: unknown): unknown {
   return value;
 }
 
-function tryConvert<T>(key: Uint8Array, convert: () => T): Promise<T> {
+function convert<T>(key: Uint8Array, conversion: () => T): T {
   try {
-    return Promise.resolve(convert());
+    return conversion();
   } catch (error) {
-    return Promise.reject(new ValidationError(key, isError(error) ? error.message : String(error)));
+    throw new ValidationError(key, isError(error) ? error.message : String(error));
   }
 }
 

@@ -1,6 +1,8 @@
 /** A typed view of the keys under a prefix. */
 import { checkFields, shapes, wrongType } from "../arguments.ts";
 import type { CallOptions, ConditionFailed, DeleteResult, ReadOptions, WriteResult } from "../calls.ts";
+import { type ApplyConflict, type ApplyOptions, type ApplyResult, membersOf } from "../apply/from_object.ts";
+import type { Client } from "../client.ts";
 import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf, type KeyStamps, type KeyValue } from "../keys/key_value.ts";
 import type { Updater } from "../keys/update.ts";
@@ -24,9 +26,15 @@ export type Update<Output, Input = Output> = (
   current: Output | undefined,
 ) => Input | undefined | Promise<Input | undefined>;
 
+/** All values of a view, by their keys. */
+export type Values<Input> = Readonly<Record<string, Input>> | ReadonlyMap<string, Input>;
+
 export interface FollowOptions {
   readonly signal?: AbortSignal | undefined;
-  /** If given, a state with an invalid value is reported here and skipped, instead of ending the loop. */
+  /**
+   * If given, a state with an invalid value is skipped instead of ending the loop, so the program keeps the last valid state.
+   * It is called for each skipped state, with a value that has just become invalid if there is one.
+   */
   readonly onInvalid?: ((error: ValidationError) => void) | undefined;
   /** Makes the cost of a change independent of the number of keys. A large map then needs `new Map()` before `structuredClone`. */
   readonly shared?: boolean | undefined;
@@ -37,7 +45,7 @@ export class View<Output, Input = Output> {
   /** Programs call `client.prefix` or `client.json`. */
   constructor(
     private readonly client: {
-      readonly store: KeyStore;
+      readonly store: KeyStore & Pick<Client, "apply">;
       readonly updater: Updater;
       readonly clock: ClientClock;
       readonly closing: AbortSignal;
@@ -94,6 +102,20 @@ export class View<Output, Input = Output> {
     );
   }
 
+  /** Makes the view equal to `values` in one revision, as `client.apply` does. Each entry is one key, and is validated first. */
+  apply(values: Values<Input>, options?: ApplyOptions & { ifRevision?: undefined }): Promise<ApplyResult>;
+  apply(values: Values<Input>, options: ApplyOptions): Promise<ApplyResult | ApplyConflict>;
+  async apply(values: Values<Input>, options: ApplyOptions = {}): Promise<ApplyResult | ApplyConflict> {
+    const members = membersOf(values);
+    if (members === null) throw wrongType("values", "an object or a Map", values);
+    const texts = new Map<string, string>();
+    for (const [key, value] of members) {
+      const encoded = this.codec.encode(bytesOf(this.full(key)), value as Input);
+      texts.set(key, (await unlessAborted(encoded, options.signal)).text);
+    }
+    return this.client.store.apply(this.base, texts, options);
+  }
+
   /** Adds to a counter as `client.incr` does. The view's schema validates the sum before it is written. */
   async incr(key: string, by = 1, options: CallOptions = {}): Promise<number> {
     if (!Number.isSafeInteger(by)) throw wrongType("increment", "an integer", by);
@@ -141,6 +163,7 @@ export class View<Output, Input = Output> {
         continue;
       }
       const budget = new TimeBudget(clock);
+      let newError: ValidationError | null = null;
       for (const event of step.events) {
         if (budget.isSpent()) await budget.pause(clock);
         const key = (event.now?.keyText ?? utf8Text(event.key) ?? "").slice(this.base.length);
@@ -151,12 +174,13 @@ export class View<Output, Input = Output> {
         } catch (error) {
           if (!(error instanceof ValidationError) || options.onInvalid === undefined) throw error;
           errors.set(key, error);
+          newError ??= error;
         }
       }
       throwIfAborted(signal, "watch");
       throwIfAborted(closing, "watch");
       if (step.initial === true) continue;
-      const [error] = errors.values();
+      const error = newError ?? errors.values().next().value;
       if (error === undefined) yield values instanceof Map ? new Map(values) : values.state();
       else options.onInvalid?.(error);
     }

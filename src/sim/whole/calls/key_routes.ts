@@ -73,7 +73,7 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
       else: txn.else.map(operationJson),
     };
     return {
-      ...routeCall(draw, "POST /v1/txn", { body }),
+      ...routeCall(draw, "POST /v1/txn", { body, query: { large: draw.chance(0.2) || undefined } }),
       ...expectCommand(txn, ({ revision, txn: outcome }) => ({
         revision,
         succeeded: outcome?.succeeded,

@@ -118,6 +118,21 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
       tolerates: ["COMPACTED", "TIME_UNKNOWN"],
     };
   },
+  search(draw) {
+    const [range, key] = [draw.range(), draw.key()];
+    const text = key.slice(draw.random.integer(0, key.length - 1));
+    // Another user gets the readable part of the range, which depends on the policy at each step.
+    const search = draw.session.identity.user === "root" ? keyBytes(text.replaceAll("a", "A")) : undefined;
+    const options = { ...draw.moment(), consistency: "linearizable", limit: draw.limit(), search } as const;
+    return {
+      input: { range, options },
+      send: (client, limits) => Array.fromAsync(client.scan(selectionOf(range), { ...limits, ...options })),
+      ...expectRead(draw, range, options, (found) =>
+        found.flatMap((one) => (search === undefined || one.key.includes(text) ? [itemOf(one)] : [])),
+      ),
+      tolerates: ["COMPACTED", "TIME_UNKNOWN"],
+    };
+  },
   differences(draw) {
     const [range, from, until] = [draw.range(), draw.revision(), draw.store.revision];
     return {
@@ -264,7 +279,7 @@ export function callsOf(table: typeof methods): Readonly<Record<string, CallDraw
 }
 
 /** Some calls are aborted. If one then rejects with the reason of the signal, it must have no effect. */
-function callOf(draw: Draws, name: string, { send, ...rest }: LibraryCall): Call {
+export function callOf(draw: Draws, name: string, { send, ...rest }: LibraryCall): Call {
   const { library, cluster } = draw.session;
   if (cluster.haveFaultsEnded || !draw.chance(0.05)) return { ...rest, name, send: () => send(library, {}) };
   const abort = new AbortController();

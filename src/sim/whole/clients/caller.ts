@@ -2,6 +2,7 @@
 import type { ProaError } from "../../../lib/errors.ts";
 import { between, happens, pick, waitMs } from "../../run/random_draws.ts";
 import type { Host } from "../../world/host.ts";
+import { applyCalls } from "../calls/apply_calls.ts";
 import { type CallDraw, Draws } from "../calls/draws.ts";
 import { etcdKeyCalls } from "../calls/etcd_keys.ts";
 import { keyRouteCalls } from "../calls/key_routes.ts";
@@ -22,7 +23,11 @@ const http = {
 } as const;
 
 export const protocols = {
-  library: { calls: { ...libraryCalls, ...viewCalls }, usual: ["put", "get", "txn", "delete"], options: {} },
+  library: {
+    calls: { ...libraryCalls, ...viewCalls, ...applyCalls },
+    usual: ["put", "get", "txn", "delete"],
+    options: {},
+  },
   command: { ...http, options: { triesAllNodes: true } },
   rest: { ...http, options: {} },
   etcd: {

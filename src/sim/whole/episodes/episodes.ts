@@ -17,7 +17,7 @@ import { closeInMidCall } from "./closing.ts";
 import { contestLeases } from "./contested_leases.ts";
 import { compactDuringRanges, deleteDuringSwap, reuseRequestId } from "./interrupted_calls.ts";
 import { fallBehind } from "./lagging_followers.ts";
-import { raceForLock, raceForPeriod, raceWithLeases } from "./races.ts";
+import { raceForLock, raceForPeriod, raceToApply, raceWithLeases } from "./races.ts";
 import { revokeDuringBatch } from "./revocation.ts";
 import { Stage } from "./stage.ts";
 import { watchInCrowd } from "./watch_crowd.ts";
@@ -53,6 +53,7 @@ export function drawEpisodes(cluster: WholeCluster, counter: Counter): readonly 
     ["overtaken swap", 5, deleteDuringSwap],
     ["reused id", 4, reuseRequestId],
     ["revoked waiter", 6, async (stage) => revokeWaiter(new Draws(await stage.signIn()))],
+    ["apply race", 4, raceToApply],
   ];
   return episodes
     .filter(([, every], at) => (seed + at) % every === 0)

@@ -1,6 +1,9 @@
 /** Contenders that start together, of which one may freeze between any two of its requests (U6). */
 import { asProaError } from "../../../lib/errors.ts";
 import { check } from "../../run/violation.ts";
+import { drawApply, drawInterference } from "../calls/apply_calls.ts";
+import { callOf } from "../calls/library_calls.ts";
+import { makeCall } from "../clients/caller.ts";
 import { Draws } from "../calls/draws.ts";
 import { Follower } from "../clients/follower.ts";
 import { holdLock, keepLease, keepRegistered, leaderView } from "../clients/lock_holders.ts";
@@ -47,6 +50,19 @@ export async function raceForPeriod(stage: Stage): Promise<void> {
     const contend = (next: Draws) => jobs.call(next, { periodMs, jobMs: next.roundTripsMs(1), wait: next.chance(0.2) });
     await race(rivals, { calls: 1, freezeMsMax: 1000, freezeShare: 0.9, contend });
   }
+}
+
+/** Both clients apply to one prefix, while its keys are deleted, or put with a lease. */
+export async function raceToApply(stage: Stage): Promise<void> {
+  const rivals = await Promise.all([stage.connect(), stage.connect()]);
+  const span = { start: "k/applied/", end: "k/applied0" };
+  const keys = ["a", "b", "c", "d"].map((name) => span.start + name);
+  const drawCall = (draw: Draws) =>
+    draw.chance(0.7)
+      ? callOf(draw, "apply", drawApply(draw, span, keys))
+      : callOf(draw, "interference", drawInterference(draw, draw.of(keys)));
+  const contend = async ({ session }: Draws): Promise<void> => void (await makeCall(session, drawCall));
+  for (let round = 0; round < 4; round++) await race(rivals, { calls: 2, freezeMsMax: 100, freezeShare: 0.5, contend });
 }
 
 export async function raceWithLeases(stage: Stage): Promise<void> {

@@ -1,0 +1,126 @@
+/** Implements `proa kv apply`: checks the input, and explains why an apply has changed nothing. */
+import { libraryClient } from "../../client/library.ts";
+import type { Context } from "../../context.ts";
+import { badLine } from "../../import/pair.ts";
+import { escapeBytes, escapeText } from "../../output/escape.ts";
+import { localTimeText } from "../../output/local_time.ts";
+import { err, jsonLine, out } from "../../output/output.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import type { RequestOf } from "../index.ts";
+import { reportApply } from "./apply_report.ts";
+import { kvCommand } from "./hints.ts";
+import { dropFormerEntries } from "./import_leases.ts";
+import {
+  type ImportInput,
+  openSource,
+  prefixBytes,
+  readAll,
+  requireChosenNesting,
+  underPrefix,
+  unseparatedPrefix,
+} from "./import_source.ts";
+import { ValueSpool } from "./value_spool.ts";
+import { applyKeys, type ApplyOutcome } from "../../../src/client/apply/apply.ts";
+import { conflictsMax } from "../../../src/client/apply/conflicts.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { jsonBytes } from "../../../src/lib/key_text.ts";
+import { timeText } from "../../../src/lib/moment.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
+import { parseRequestId } from "../../../src/wire/mod.ts";
+
+type ApplyRequest = Omit<RequestOf<"kv apply">, "prefix"> & { readonly prefix: string };
+
+const ifIntended = "add --yes if that is intended";
+
+export async function apply(typed: RequestOf<"kv apply">, context: Context): Promise<void> {
+  const request = checked(typed);
+  using spool = new ValueSpool(context.runtime);
+  const input = await readInput(request, context, spool);
+  using client = libraryClient(context);
+  const pairs = await dropFormerEntries(client, input.pairs, input.form);
+  const puts = pairs.flatMap(({ command, dropped }) => (dropped === "lock" ? [] : command));
+  if (puts.length === 0 && !request.yes)
+    throw usageError("kv apply", "the input has no keys, so the apply would delete the whole prefix", ifIntended);
+  const wanted = {
+    prefix: prefixBytes(request.prefix, "apply"),
+    puts,
+    kept: pairs.flatMap(({ command, dropped }) => (dropped === "lock" ? command.key : [])),
+    ifRevision: request.ifRev ?? null,
+    dryRun: request.dryRun,
+    requestId: request.requestId === undefined ? null : parseRequestId(request.requestId),
+  };
+  const outcome = await applyKeys({ store: client, clock: systemPlatform.clock }, wanted, {}).catch(withRetryHint);
+  if (outcome.kind === "conflict") throw reportConflicts(outcome, request, context);
+  await reportApply({ ...outcome, client, pairs, form: input.form }, request, context);
+  const { length } = outcome.plan.changes;
+  if (request.exitCode && length > 0)
+    throw new ProaError("CHECK_FAILED", `${length === 1 ? "1 key differs" : `${length} keys differ`} from the input`);
+}
+
+/** An unset variable must not select every key, so the empty prefix needs --yes in scripts too. */
+function checked(typed: RequestOf<"kv apply">): ApplyRequest {
+  const { prefix, yes, dryRun } = typed;
+  if (typeof prefix !== "string")
+    throw usageError("kv apply", "--prefix is required", "name the keys that the input replaces, as in --prefix app/");
+  if (prefix === "" && !yes)
+    throw usageError("kv apply", "the prefix is empty, so the input would replace every key", ifIntended);
+  const unseparated = yes ? null : unseparatedPrefix(prefix);
+  if (unseparated !== null) {
+    const { reason, example, hint } = unseparated;
+    throw usageError("kv apply", `${reason}, so the apply would delete keys such as ${example}`, hint);
+  }
+  if (typed.exitCode && !dryRun) throw usageError("kv apply", "--exit-code needs --dry-run");
+  if (typed.requestId !== undefined && dryRun)
+    throw usageError("kv apply", "--request-id and --dry-run are mutually exclusive");
+  return { ...typed, prefix };
+}
+
+async function readInput(request: ApplyRequest, context: Context, spool: ValueSpool): Promise<ImportInput> {
+  const opened = await openSource(request, "apply");
+  const source = underPrefix(opened, prefixBytes(request.prefix, "apply"));
+  const input = await readAll(source, { ifAbsent: false }, context, spool);
+  if (opened.partial) {
+    const { line, reason } = opened.partial;
+    throw badLine(line, `an apply needs the complete input, but ${reason}`, "dump all keys with their values");
+  }
+  requireChosenNesting(opened, request, "apply");
+  const expiring = input.pairs.find(({ command }) => command.ttlMs !== undefined);
+  if (expiring !== undefined) {
+    const reason = `${escapeBytes(expiring.command.key)} has a ttl, and an apply leaves keys with a lease alone`;
+    throw usageError("kv apply", reason, ["write such keys with ", proa`kv import`]);
+  }
+  for (const note of opened.notes ?? []) context.output.note(escapeText(note));
+  return input;
+}
+
+function withRetryHint(error: unknown): never {
+  const requestId = error instanceof ProaError ? error.detail.requestId : undefined;
+  if (!(error instanceof ProaError) || requestId === undefined) throw error;
+  throw error.with({ hint: `repeat it with --request-id ${requestId}: then it takes effect at most once` });
+}
+
+/** Prints who changed what, and returns the error. */
+function reportConflicts(
+  { revision, conflicts }: ApplyOutcome & { readonly kind: "conflict" },
+  { prefix, ifRev = 0 }: ApplyRequest,
+  { output }: Context,
+): ProaError {
+  if (output.mode === "table") {
+    for (const { key, kind, author, timeMs, revision: at } of conflicts) {
+      const origin = `${author === null ? "" : ` by ${escapeText(author)}`}${timeMs === null ? "" : ` at ${localTimeText(timeMs)}`}`;
+      err(`${escapeBytes(key)} was ${kind === "put" ? "written" : "deleted"}${origin} (revision ${at})\n`);
+    }
+    if (conflicts.length === conflictsMax) err("older changes may follow\n");
+  } else {
+    const listed = conflicts.map(({ key, kind, author, timeMs, revision: at }) => ({
+      ...{ type: kind, ...jsonBytes("key", key), revision: at, author },
+      time: timeMs === null ? undefined : timeText(timeMs),
+    }));
+    out(jsonLine({ revision, conflicts: listed }));
+  }
+  const changes = kvCommand("diff", { prefix }, ["--rev", ifRev]);
+  return new ProaError("PRECONDITION_FAILED", `Cannot apply: keys have changed since the plan of revision ${ifRev}`, {
+    hint: ["nothing was written; add these changes to the input if they should stay, and plan again: ", changes],
+    revision,
+  });
+}

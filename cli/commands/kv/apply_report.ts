@@ -1,0 +1,108 @@
+/** Prints the plan or the result of `proa kv apply`. Values appear only on request, because logs of CI are widely read. */
+import { connectedText } from "../../client/suggested_commands.ts";
+import type { Context } from "../../context.ts";
+import type { ImportFormat } from "../../import/formats.ts";
+import { type Pair, shortList } from "../../import/pair.ts";
+import { escapeBytes } from "../../output/escape.ts";
+import { jsonLine, out, warn } from "../../output/output.ts";
+import { type Change, changeJson, changeText } from "./changes.ts";
+import { kvCommand } from "./hints.ts";
+import { keysEndingInLease, mayBeLockEntry, warnOfLeaseIds, warnOfLockEntry } from "./import_leases.ts";
+import type { KeyFate, Plan } from "../../../src/client/apply/plan.ts";
+import type { Client } from "../../../src/client/client.ts";
+import { revertBytesOf } from "../../../src/client/keys/revert.ts";
+import { jsonBytes } from "../../../src/lib/key_text.ts";
+import { keyText, largeTxnLimits } from "../../../src/wire/mod.ts";
+
+interface Applied {
+  readonly revision: number;
+  readonly plan: Plan;
+  readonly client: Client;
+  readonly pairs: readonly Pair[];
+  readonly form: ImportFormat;
+}
+
+interface Shown {
+  readonly prefix: string;
+  readonly dryRun: boolean;
+  readonly values: boolean;
+}
+
+/** The old values that are in memory at once. */
+const concurrentGetsMax = 128;
+const noValue = new Uint8Array();
+
+export async function reportApply(applied: Applied, shown: Shown, context: Context): Promise<void> {
+  const { revision, plan, form } = applied;
+  const { prefix, dryRun, values } = shown;
+  const { output } = context;
+  const count = (fate: KeyFate): number => plan.keys.filter((key) => key.fate === fate).length;
+  const counts = { added: count("added"), changed: count("changed"), deleted: count("deleted") };
+  const unchanged = count("unchanged");
+  const hasWritten = !dryRun && plan.changes.length > 0;
+  const revert = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision]);
+  const undo = hasWritten ? connectedText(revert, context) : undefined;
+  warnOfShrinking({ before: unchanged + counts.changed + counts.deleted, ...counts }, { dryRun, undo });
+  warnOfLeases(applied, context);
+  warnOfLargeUndo(plan);
+  if (output.mode === "table" && output.quiet && !dryRun) return;
+
+  const listed: object[] = [];
+  for await (const change of changesOf(applied, values)) {
+    if (output.mode === "table") out(changeText(change, { output, keysOnly: !values }));
+    else listed.push(changeJson(change, { keysOnly: !values }));
+  }
+  if (output.mode !== "table") {
+    const skipped = plan.skipped.map((key) => jsonBytes("key", key));
+    const result = { dry_run: dryRun, from: form, revision, ...counts, unchanged, changes: listed, skipped, undo };
+    return out(jsonLine(result));
+  }
+  const { added, changed, deleted } = counts;
+  if (plan.changes.length === 0) out(`no changes rev=${revision}\n`);
+  else if (dryRun) out(`would add ${added}, change ${changed}, delete ${deleted} rev=${revision}\n`);
+  else out(`added ${added}, changed ${changed}, deleted ${deleted} rev=${revision}\nundo: ${undo}\n`);
+  if (dryRun && plan.changes.length > 0) output.note(`to apply this plan, replace --dry-run by --if-rev ${revision}`);
+}
+
+async function* changesOf({ plan, client }: Applied, hasValues: boolean): AsyncGenerator<Change, void, void> {
+  for (let start = 0; start < plan.changes.length; start += concurrentGetsMax) {
+    const changes = plan.changes.slice(start, start + concurrentGetsMax).map(async ({ key, fate, put }) => {
+      if (fate === "added") return { key, before: null, after: put };
+      const old = hasValues ? await client.get(key, { revision: plan.revision }) : null;
+      return { key, before: { value: old?.value ?? noValue }, after: put };
+    });
+    yield* await Promise.all(changes);
+  }
+}
+
+/** Most formats cannot show that a file was cut off, so a prefix that loses most of its keys is reported even with --quiet. */
+function warnOfShrinking(
+  { before, added, deleted }: Readonly<Record<"before" | "added" | "deleted", number>>,
+  { dryRun, undo }: { readonly dryRun: boolean; readonly undo: string | undefined },
+): void {
+  const after = before + added - deleted;
+  if (2 * after >= before) return;
+  const advice = dryRun ? "check that the input is complete" : `if the input was incomplete, undo: ${undo}`;
+  warn(`the prefix ${dryRun ? "would shrink" : "has shrunk"} from ${before} to ${after} keys; ${advice}`);
+}
+
+function warnOfLeases({ plan, pairs, form }: Applied, context: Context): void {
+  if (plan.skipped.length > 0)
+    warn(`these keys have a lease, so they keep their stored value: ${shortList(plan.skipped.map(escapeBytes))}`);
+  const changed = new Set(plan.changes.map(({ key }) => keyText(key)));
+  const written = pairs.filter(({ command }) => changed.has(keyText(command.key)));
+  warnOfLockEntry(written.find((pair) => mayBeLockEntry(pair, form))?.command.key);
+  warnOfLeaseIds(keysEndingInLease(written), context);
+  const count = (all: readonly Pair[], part: Pair["dropped"]): number =>
+    all.filter(({ dropped }) => dropped === part).length;
+  const [locks, leases, flags] = [count(pairs, "lock"), count(written, "lease"), count(written, "flags")];
+  if (locks > 0) context.output.note(`skipped ${locks} keys of locks`);
+  if (leases > 0) context.output.note(`${leases} keys had a lease, and are written without it`);
+  if (flags > 0) context.output.note(`${flags} keys had flags, which proa does not keep`);
+}
+
+function warnOfLargeUndo({ changes }: Plan): void {
+  const bytes = changes.reduce((sum, { key, storedBytes }) => sum + revertBytesOf(key, storedBytes), 0);
+  if (bytes > largeTxnLimits.bytesMax && changes.length > 1)
+    warn(`the old keys and values exceed ${largeTxnLimits.bytesMax / 2 ** 20} MiB, so an undo takes several revisions`);
+}

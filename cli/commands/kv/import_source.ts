@@ -1,0 +1,127 @@
+/** Opens and reads the file or directory of `proa kv import` and `proa kv apply`. */
+import { statSync } from "node:fs";
+import type { Context } from "../../context.ts";
+import { directorySource } from "../../import/directory.ts";
+import type { ImportFormat, Source } from "../../import/formats.ts";
+import { badLine, type Pair } from "../../import/pair.ts";
+import { RepeatedKeys } from "../../import/repeated_keys.ts";
+import { sourceOf } from "../../import/source.ts";
+import { parseBound } from "../../input/key_encoding.ts";
+import { readTextChunks } from "../../input/text_chunks.ts";
+import { escapeText } from "../../output/escape.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import type { RequestOf } from "../index.ts";
+import type { ValueSpool } from "./value_spool.ts";
+import { putOperation } from "../../../src/client/keys/operations.ts";
+import type { Operation } from "../../../src/client/operation.ts";
+import { displayKey } from "../../../src/lib/key_text.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import type { CommandResult } from "../../../src/wire/mod.ts";
+
+type Verb = "import" | "apply";
+type SourceRequest = Pick<
+  RequestOf<"kv import">,
+  "file" | "from" | "flatten" | "document" | "keyColumn" | "valueColumn"
+>;
+type PutRequest = Pick<RequestOf<"kv import">, "ifAbsent">;
+
+/** A pair, and the put that imports it. */
+export interface Item extends Pair {
+  readonly operation: Operation<CommandResult>;
+}
+
+/** Throws USAGE for an option that does not apply to the format. */
+export async function openSource(request: SourceRequest, verb: Verb): Promise<Source> {
+  const { file, from, flatten, keyColumn, valueColumn } = request;
+  const isDirectory = file !== "-" && statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
+  if (isDirectory && from !== undefined) throw usageError(`kv ${verb}`, "--from does not apply to a directory");
+  const source = isDirectory ? directorySource(file) : await sourceOf(readTextChunks(file), from ?? null, request);
+  if (flatten && !["json", "yaml", "toml", "ini"].includes(source.form))
+    throw usageError(`kv ${verb}`, `--flatten does not apply to ${source.form}`);
+  if ((keyColumn ?? valueColumn) !== undefined && source.form !== "csv" && source.form !== "tsv")
+    throw usageError(`kv ${verb}`, "--key-column and --value-column apply only to tables");
+  if (request.document !== undefined && source.form !== "yaml" && source.form !== "properties")
+    throw usageError(`kv ${verb}`, "--document applies only to YAML and Java properties");
+  return source;
+}
+
+/** Prepends `prefix` to each key. In a proa export it replaces the prefix of that export. */
+export function underPrefix(source: Source, prefix: Uint8Array): Source {
+  const rekey = ({ command, ...pair }: Pair): Pair => {
+    const old = source.exportPrefix ?? new Uint8Array();
+    const skipped = Buffer.compare(command.key.subarray(0, old.length), old) === 0 ? old.length : 0;
+    if (command.key.length === 0 && pair.line > 0) throw badLine(pair.line, "the key is empty");
+    return { ...pair, command: { ...command, key: Buffer.concat([prefix, command.key.subarray(skipped)]) } };
+  };
+  return {
+    get form() {
+      return source.form;
+    },
+    titleLines: source.titleLines,
+    async *pairs() {
+      for await (const pairs of source.pairs()) yield pairs.map(rekey);
+    },
+  };
+}
+
+export function prefixBytes(prefix: string, verb: Verb): Uint8Array {
+  return parseBound({ text: prefix, encoding: "text", verb });
+}
+
+/** The parts of the message for a prefix such as `app`, which also covers `app2/a`; null if it ends with a separator. */
+export function unseparatedPrefix(prefix: string): Readonly<Record<"reason" | "example" | "hint", string>> | null {
+  if (!/[\p{L}\p{N}]$/u.test(prefix)) return null;
+  return {
+    reason: `the prefix ${escapeText(prefix)} does not end with a separator`,
+    example: `${escapeText(prefix)}2/a`,
+    hint: `use --prefix ${quoteWord(`${prefix}/`)}, or add --yes if that is intended`,
+  };
+}
+
+/** Before keys are deleted: the two readings of nested JSON give different keys. Call it after all pairs were read. */
+export function requireChosenNesting({ hasNested }: Source, { from }: SourceRequest, verb: Verb): void {
+  if (hasNested !== true || from !== undefined) return;
+  const hint = "--flatten makes a key of each nested value, --from json stores each object as one value";
+  throw usageError(`kv ${verb}`, "the JSON has nested objects", hint);
+}
+
+export function noteSkippedLines({ titleLines }: Source, { output }: Context): void {
+  if (titleLines > 0) output.note(`the header is line ${titleLines + 1}: nothing above it is imported`);
+}
+
+/** Reads and validates the whole input. */
+export async function readAll(
+  source: Source,
+  request: PutRequest,
+  context: Context,
+  spool: ValueSpool,
+): Promise<ImportInput> {
+  noteSkippedLines(source, context);
+  const all: Pair[] = [];
+  const repeated = new RepeatedKeys();
+  for await (const pairs of source.pairs()) {
+    repeated.add(pairs);
+    for (const pair of pairs) {
+      itemOf(pair, request); // rejects what a node would reject
+      all.push({ ...pair, command: spool.keep(commandOf(pair, request)) });
+    }
+  }
+  if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
+  return { pairs: all, form: source.form, spool };
+}
+
+export interface ImportInput {
+  readonly pairs: readonly Pair[];
+  readonly form: ImportFormat;
+  readonly spool: ValueSpool;
+}
+
+function commandOf({ command }: Pair, { ifAbsent }: PutRequest): Pair["command"] {
+  return { ...command, ifRevision: command.ifRevision ?? (ifAbsent ? 0 : null) };
+}
+
+/** Throws for a put that a node would reject. */
+export function itemOf(pair: Pair, request: PutRequest): Item {
+  const action = pair.line === 0 ? `import the key "${displayKey(pair.command.key)}"` : `import line ${pair.line}`;
+  return { ...pair, operation: putOperation(commandOf(pair, request), { large: true, action }) };
+}

@@ -1,0 +1,184 @@
+/**
+ * Makes a prefix equal to the wanted keys in one revision: reads a plan, and sends it as one conditional transaction. If
+ * another client writes in between, the transaction changes nothing, and the apply starts again.
+ *
+ * A request id stands for the whole apply. Each attempt uses the next id of a sequence that follows from the first, so a
+ * repeated apply meets the stored result of each earlier attempt, whatever its own plan is.
+ */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { crc32 } from "../../lib/checksum.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { displayKey } from "../../lib/key_text.ts";
+import { isShortTxnLimit } from "../../lib/released_texts.ts";
+import { mark } from "../../lib/simulation.ts";
+import { pause } from "../../lib/sleep.ts";
+import { fingerprintOf, keyBytes, keyText, type RequestId } from "../../wire/mod.ts";
+import type { CallOptions, OperationRunner } from "../calls.ts";
+import { HistoryPin } from "../history_pin.ts";
+import { type Txn, txnOperation, type TxnOutcome } from "../keys/txn.ts";
+import { NotAppliedError, outcomeError } from "../outcomes.ts";
+import { backoffMs } from "../retry.ts";
+import type { ClientClock } from "../rpc/router.ts";
+import { type Conflict, conflictsIn, type HistoryReader } from "./conflicts.ts";
+import { type Plan, planApply, type RangeReader, type WantedKeys } from "./plan.ts";
+import { type PlannedTxn, transactionOf } from "./transaction.ts";
+
+export interface ApplyPorts {
+  readonly store: RangeReader & HistoryReader & OperationRunner;
+  readonly clock: ClientClock;
+}
+
+export interface ApplyRequest extends WantedKeys {
+  /** The revision of a reviewed plan; null applies over any state. */
+  readonly ifRevision: number | null;
+  readonly dryRun: boolean;
+  /** Null lets the client choose the ids. */
+  readonly requestId: RequestId | null;
+}
+
+export type ApplyOutcome =
+  /** `revision` has the changes of the plan. Without changes, and in a dry run, it is the revision of the plan. */
+  | { readonly kind: "done"; readonly revision: number; readonly plan: Plan }
+  | { readonly kind: "conflict"; readonly revision: number; readonly conflicts: readonly Conflict<Uint8Array>[] };
+
+/** One of several concurrent applies wins each round, so this many can start at once. */
+const attemptsMax = 16;
+
+/** The timeout applies to each request. Rejects with TOO_LARGE, or PRECONDITION_FAILED if the keys never stop changing. */
+export async function applyKeys(ports: ApplyPorts, request: ApplyRequest, limits: CallOptions): Promise<ApplyOutcome> {
+  const { store, clock } = ports;
+  // The revisions of a plan mean nothing in a restored cluster.
+  const options = new HistoryPin().add({ timeoutMs: limits.timeoutMs, signal: limits.signal });
+  let id = request.requestId;
+  for (let attempt = 1; ; attempt++) {
+    const next = await prepare(store, request, options);
+    const txn = next.kind === "write" ? next.txn : {};
+    // A repeated request that has nothing to write still asks for the result of its id.
+    const mustSend = !request.dryRun && (next.kind === "write" || id !== null);
+    const result = mustSend ? await send(store, txn, { request, id, options }) : null;
+    if (result?.succeeded !== false) {
+      if (result !== null && result.results.length > 0) return describe(store, request, next, { result, options });
+      if (next.kind === "refused") throw next.error;
+      if (next.kind === "conflict") return next;
+      if (result !== null && next.kind === "write") throw usedIdError();
+      return { kind: "done", revision: next.plan.revision, plan: next.plan };
+    }
+    mark("client: apply starts again");
+    if (attempt === attemptsMax) throw await contentionError(store, request, next, { result, options });
+    id &&= followingId(id);
+    await pause(clock, backoffMs(attempt - 1), limits);
+  }
+}
+
+type Prepared =
+  | ({ readonly kind: "write"; readonly plan: Plan } & PlannedTxn)
+  | { readonly kind: "unchanged"; readonly plan: Plan }
+  | { readonly kind: "refused"; readonly error: ProaError }
+  | (ApplyOutcome & { readonly kind: "conflict" });
+
+interface Sent {
+  readonly result: TxnOutcome;
+  readonly options: CallOptions;
+}
+
+async function prepare(store: ApplyPorts["store"], request: ApplyRequest, options: CallOptions): Promise<Prepared> {
+  try {
+    const plan = await planApply(store, request, { revision: null, options });
+    const [after, until] = [request.ifRevision ?? plan.revision, plan.revision];
+    if (after > until) throw futurePlanError(after, until);
+    const conflicts = await conflictsIn(store, request, { after, until, options });
+    if (conflicts.length > 0) return { kind: "conflict", revision: until, conflicts };
+    return plan.changes.length === 0 ? { kind: "unchanged", plan } : { kind: "write", plan, ...transactionOf(plan) };
+  } catch (error) {
+    if (error instanceof ProaError && ["TOO_LARGE", "COMPACTED"].includes(error.code))
+      return { kind: "refused", error };
+    throw error;
+  }
+}
+
+async function send(
+  store: OperationRunner,
+  txn: Txn,
+  { request, id, options }: { readonly request: ApplyRequest; readonly id: RequestId | null } & Pick<Sent, "options">,
+): Promise<TxnOutcome> {
+  const once = { id, fingerprint: fingerprintOfRequest(request) };
+  try {
+    return await store.run({ ...txnOperation(txn, { large: true, once }), operationName: "apply" }, options);
+  } catch (error) {
+    if (!(error instanceof ProaError) || !isShortTxnLimit(error)) throw error;
+    const problem = "the leader runs proa 0.5.0 or older, which compares and writes at most 128 keys at once";
+    throw new NotAppliedError("UPGRADE_NEEDED", `Cannot apply: ${problem}`, {
+      hint: "upgrade the nodes",
+      cause: error,
+    });
+  }
+}
+
+/** Identifies what the caller asked for, because the transaction of a repeated request differs from the first. */
+function fingerprintOfRequest({ prefix, puts, ifRevision }: ApplyRequest): number {
+  const writer = new ByteWriter();
+  writer.u53(ifRevision ?? 0);
+  writer.u32(crc32(prefix));
+  for (const { key, value } of puts) {
+    writer.u32(crc32(key));
+    writer.u32(crc32(value));
+  }
+  return fingerprintOf(writer.peek());
+}
+
+function followingId(id: RequestId): RequestId {
+  return { ...id, session: `${id.session.slice(0, 40)}_${crc32(keyBytes(id.session)).toString(36)}` };
+}
+
+/** What the transaction at `result.revision` has changed. It may be that of an earlier request with the same id. */
+async function describe(
+  store: RangeReader,
+  request: ApplyRequest,
+  prepared: Prepared,
+  { result: { revision }, options }: Sent,
+): Promise<ApplyOutcome> {
+  const own = prepared.kind === "write" && prepared.plan.revision < revision ? prepared : null;
+  if (own !== null && (own.isComplete || own.plan.revision + 1 === revision))
+    return { kind: "done", revision, plan: own.plan };
+  const plan = await planApply(store, request, { revision: revision - 1, options }).catch((error: unknown) => {
+    if (!(error instanceof ProaError)) throw error;
+    const message = `The keys were applied at revision ${revision}, but the changes cannot be listed. ${error.message}`;
+    throw outcomeError(error.with({ message, hint: "do not repeat the apply", applied: "yes", revision }));
+  });
+  const planned = new Set(own?.plan.changes.map(({ key }) => keyText(key)));
+  const missed = own && plan.changes.find(({ key }) => !planned.has(keyText(key)));
+  if (missed === null || missed === undefined) return { kind: "done", revision, plan };
+  const message = `The keys were applied at revision ${revision}, but another client has just deleted ${displayKey(missed.key)}`;
+  throw outcomeError(new ProaError("PRECONDITION_FAILED", message, { hint: "apply again", applied: "yes", revision }));
+}
+
+function futurePlanError(planned: number, revision: number): NotAppliedError {
+  const problem = `the plan is of revision ${planned}, but the store is at revision ${revision}`;
+  return new NotAppliedError("FUTURE_REVISION", `Cannot apply: ${problem}`, {
+    hint: "the plan belongs to another cluster or space; make a new plan",
+    revision,
+  });
+}
+
+function usedIdError(): NotAppliedError {
+  return new NotAppliedError("REQUEST_REUSED", "Cannot apply: an earlier apply with this request id changed nothing", {
+    hint: "the keys differ now; apply again without the request id",
+  });
+}
+
+async function contentionError(
+  store: HistoryReader,
+  request: ApplyRequest,
+  last: Prepared,
+  { result: { revision }, options }: Sent,
+): Promise<NotAppliedError> {
+  const after = last.kind === "write" ? last.plan.revision : revision;
+  const [conflict] = await conflictsIn(store, request, { after, until: revision, options });
+  const author = conflict?.author ? ` by ${conflict.author}` : "";
+  const example = conflict === undefined ? "" : `, last ${displayKey(conflict.key)}${author}`;
+  const problem = `keys under the prefix were written during each of ${attemptsMax} attempts${example}`;
+  return new NotAppliedError("PRECONDITION_FAILED", `Cannot apply: ${problem}`, {
+    hint: "nothing was changed; keep the keys that programs write under another prefix",
+    revision,
+  });
+}

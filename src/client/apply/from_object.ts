@@ -1,0 +1,140 @@
+/** `Client.apply` and `View.apply`: turns an object into wanted keys, and the outcome into names relative to the prefix. */
+import { parseRequestId, validateKeyLength } from "../../wire/mod.ts";
+import { checkedRevision, checkFields, isCondition, shapes, typeName, wrongType } from "../arguments.ts";
+import type { CallOptions } from "../calls.ts";
+import type { Client } from "../client.ts";
+import { bytesOf } from "../keys/key_value.ts";
+import { differences, revert, type RevertStore } from "../keys/revert.ts";
+import { invalidCall, requireValid } from "../outcomes.ts";
+import type { ClientClock } from "../rpc/router.ts";
+import { jsonText, ValidationError } from "../views/codec.ts";
+import { applyKeys } from "./apply.ts";
+import type { Conflict } from "./conflicts.ts";
+import type { KeyFate, WantedPut } from "./plan.ts";
+
+export interface ApplyOptions extends CallOptions {
+  /** Returns the differences and their revision, and writes nothing. */
+  readonly dryRun?: boolean | undefined;
+  /** Only if no key under the prefix has changed after this revision, such as the revision of a dry run. */
+  readonly ifRevision?: number | undefined;
+  /** Accepts an object without values, which deletes every key of the prefix. */
+  readonly allowEmpty?: boolean | undefined;
+  /** The `detail.requestId` of an `UnknownOutcomeError`. The call then applies at most once, and reports the result. */
+  readonly requestId?: string | undefined;
+}
+
+/** What an apply has changed, or in a dry run, would change. The names are relative to the prefix, and sorted. */
+export interface ApplyResult {
+  readonly ok: true;
+  /** The revision of the changes. Without changes, and in a dry run, the revision that was compared. */
+  readonly revision: number;
+  readonly added: readonly string[];
+  readonly changed: readonly string[];
+  readonly deleted: readonly string[];
+  /** Names of the object that were not written, because the stored key has a lease or belongs to a lock. */
+  readonly skipped: readonly string[];
+  /** Reverts the changes in one revision. It skips the keys that were written since, and returns their names. */
+  undo(options?: CallOptions): Promise<{ readonly skipped: readonly string[] }>;
+}
+
+/** An apply that changed nothing, because keys have changed after `ifRevision`. */
+export interface ApplyConflict {
+  readonly ok: false;
+  readonly revision: number;
+  /** The newest 100 writes, newest first. */
+  readonly conflicts: readonly Conflict[];
+}
+
+/** See `Client.apply`. */
+export async function applyObject(
+  { client, clock }: { readonly client: Client; readonly clock: ClientClock },
+  prefix: string,
+  values: object,
+  options: ApplyOptions,
+): Promise<ApplyResult | ApplyConflict> {
+  checkFields(options, shapes.apply, "apply options", isCondition);
+  if (typeof prefix !== "string") throw wrongType("prefix", "a string", prefix);
+  const { dryRun = false, allowEmpty = false } = options;
+  const puts = putsOf(prefix, values);
+  if (puts.length === 0 && !allowEmpty)
+    throw invalidCall("Cannot apply: the object has no values; the option allowEmpty deletes the whole prefix");
+  const requestId = options.requestId === undefined ? null : parseRequestId(options.requestId);
+  if (requestId === null && options.requestId !== undefined) throw invalidCall("Cannot apply: requestId is malformed");
+  const start = bytesOf(prefix);
+  const request = { prefix: start, puts, dryRun, requestId, ifRevision: checkedRevision(options.ifRevision) };
+  const outcome = await applyKeys({ store: client, clock }, request, options);
+  const { revision } = outcome;
+  const nameOf = (key: Uint8Array): string => utf8.decode(key.subarray(start.length));
+  if (outcome.kind === "conflict")
+    return { ok: false, revision, conflicts: outcome.conflicts.map((write) => ({ ...write, key: nameOf(write.key) })) };
+  const { changes, skipped } = outcome.plan;
+  const names = (fate: KeyFate): string[] => changes.flatMap((one) => (one.fate === fate ? nameOf(one.key) : []));
+  const hasWritten = !dryRun && changes.length > 0;
+  return {
+    ...{ ok: true, revision, added: names("added"), changed: names("changed"), deleted: names("deleted") },
+    skipped: skipped.map(nameOf).sort(),
+    undo: async (limits = {}) => ({
+      skipped: hasWritten ? (await undoRevision(client, { prefix, revision }, limits)).map(nameOf) : [],
+    }),
+  };
+}
+
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** The names and values of a plain object or a `Map`; null for anything else. */
+export function membersOf(value: unknown): readonly (readonly [string, unknown])[] | null {
+  if (typeName(value) === "Map") {
+    const members = [...(value as Map<unknown, unknown>)];
+    for (const [name] of members) if (typeof name !== "string") throw wrongType("name", "a string", name);
+    return members as [string, unknown][];
+  }
+  const isPlain = typeName(value) === "object" && typeof (value as { toJSON?: unknown }).toJSON !== "function";
+  return isPlain ? Object.entries(value as object) : null;
+}
+
+/** Gives the keys that `kv apply` makes of the same YAML. Undefined is rejected, because it would delete a key. */
+function putsOf(prefix: string, values: object): readonly WantedPut[] {
+  const puts = new Map<string, WantedPut>();
+  const visit = (name: string, value: unknown): void => {
+    const key = bytesOf(name);
+    requireValid(validateKeyLength("apply", key.length)); // also ends a cycle
+    const members = membersOf(value) ?? [];
+    for (const [part, member] of members) visit(`${name}/${part}`, member);
+    if (members.length > 0 || value === null) return;
+    if (puts.has(name)) throw new ValidationError(key, "two entries of the object give this key");
+    puts.set(name, { key, value: valueOf(key, value), ifRevision: null });
+  };
+  const members = membersOf(values);
+  if (members === null) throw wrongType("values", "an object or a Map", values);
+  for (const [name, value] of members) visit(prefix + name, value);
+  return [...puts.values()];
+}
+
+function valueOf(key: Uint8Array, value: unknown): Uint8Array {
+  if (typeof value === "string" || ArrayBuffer.isView(value)) return bytesOf(value as Uint8Array, "value");
+  if (typeof value === "bigint") return bytesOf(String(value));
+  if (value === undefined) throw new ValidationError(key, "it is undefined; null deletes a key");
+  const text = jsonText(key, typeName(value) === "Map" ? {} : value);
+  return bytesOf(text.startsWith('"') ? String(JSON.parse(text)) : text); // a Date or a URL is stored as its text
+}
+
+/** Returns the keys that it has skipped. */
+async function undoRevision(
+  client: Client,
+  { prefix, revision }: { readonly prefix: string; readonly revision: number },
+  options: CallOptions,
+): Promise<readonly Uint8Array[]> {
+  checkFields(options, shapes.call, "undo options", isCondition);
+  const limits = { timeoutMs: options.timeoutMs, signal: options.signal };
+  const store: RevertStore & Pick<Client, "scan"> = {
+    get: (key) => client.get(key, limits),
+    put: (key, value, put) => client.put(key, value, { ...put, ...limits }),
+    txn: (txn, size) => client.txn(txn, { ...size, ...limits }),
+    scan: (selection, read) => client.scan(selection, { ...read, ...limits }),
+  };
+  const skipped: Uint8Array[] = [];
+  const changes = differences(store, { prefix }, { from: revision - 1, until: revision });
+  for await (const { key, outcome } of revert(store, changes))
+    if (outcome !== "restored" && outcome !== "deleted" && outcome !== "unchanged") skipped.push(key);
+  return skipped;
+}
