@@ -1,0 +1,99 @@
+/** Types the commands of the manual into one shell for each host, and compares their output with the page. */
+import { expect } from "bun:test";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
+import type { Host } from "../e2e/host.ts";
+import { spawn } from "../helpers/child_process.ts";
+import { sshPipeOf, type Step } from "./console_blocks.ts";
+
+export interface Result {
+  readonly status: number;
+  /** Both stdout and stderr. */
+  readonly output: string;
+}
+
+const root = join(import.meta.dirname, "../..");
+
+/** Runs `body` with a new reader. Afterwards, ends the reader's shells and all processes that they have started. */
+export async function withReader(
+  hostOf: (name: string) => Host,
+  body: (reader: Reader) => Promise<void>,
+): Promise<void> {
+  const reader = new Reader(hostOf);
+  await body(reader).finally(() => reader.end());
+}
+
+/** A reader of the manual. The prompt `$` stands for the host `laptop`. */
+export class Reader {
+  private readonly shells = new Map<string, Shell>();
+  /** The last join token that a command has printed. */
+  private token = "";
+
+  constructor(private readonly hostOf: (name: string) => Host) {}
+
+  /** Types a step, and returns its output. The output must contain the shown text, and only a shown error may fail. */
+  async follow({ host, line, shown }: Step): Promise<string> {
+    const { status, output } = await this.type(line, host);
+    expect([line, status === 0, output]).toEqual([line, !shown.startsWith("proa: error"), expect.any(String)]);
+    expect(withoutTimes(output)).toContain(withoutTimes(shown));
+    this.token = /PROA_JOIN_TOKEN=(\S+)/.exec(output)?.[1] ?? this.token;
+    return output;
+  }
+
+  /** Types a line, and checks nothing. */
+  async type(line: string, host = "laptop"): Promise<Result> {
+    const ssh = sshPipeOf(line);
+    if (ssh === null) return this.shellOf(host).type(host === "laptop" ? line : line.replace("$TOKEN", this.token));
+    const { output } = await this.shellOf(ssh.host).type(`${ssh.remote} 2>/dev/null`);
+    return this.shellOf(host).type(`printf %s ${quoteWord(output)} | ${ssh.local}`);
+  }
+
+  end(): Promise<unknown> {
+    return Promise.all([...this.shells.values()].map((shell) => shell.end()));
+  }
+
+  private shellOf(host: string): Shell {
+    const shell = this.shells.get(host) ?? new Shell(this.hostOf(host));
+    this.shells.set(host, shell);
+    return shell;
+  }
+}
+
+function withoutTimes(text: string): string {
+  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:]+Z/g, "TIME");
+}
+
+/** A shell in the root of the clone. It is the first process of its namespace, so that its end kills its nodes and jobs. */
+class Shell {
+  private readonly process;
+  private readonly lines;
+
+  constructor({ enter, options }: Host) {
+    const shell = ["unshare", "--pid", "--fork", "--mount-proc", "bash"];
+    this.process = spawn("env", [...enter, ...shell], { ...options, stdio: ["pipe", "pipe", "inherit"] });
+    this.lines = createInterface(this.process.stdout)[Symbol.asyncIterator]();
+    this.process.stdin.write(`exec 2>&1; cd ${quoteWord(root)}\n`);
+  }
+
+  /** A command that only runs proa gets a terminal, because the page shows what a terminal shows. */
+  async type(line: string): Promise<Result> {
+    const needsTerminal = /\bproa (get|kv) /.test(line) && !line.includes("kv export");
+    const command = needsTerminal ? `NO_COLOR=1 script -qec ${quoteWord(line)} /dev/null` : line;
+    this.process.stdin.write(`{ ${command}\n} </dev/null; echo "exit status $?"\n`);
+    for (let output = ""; ;) {
+      const { done, value } = await this.lines.next();
+      if (done) throw new Error(`the shell has ended at: ${line}\n${output}`);
+      const status = /^exit status (\d+)$/.exec(value)?.[1];
+      if (status !== undefined) return { status: Number(status), output };
+      output += `${value}\n`;
+    }
+  }
+
+  end(): Promise<unknown> {
+    return new Promise((resolve) => {
+      this.process.once("exit", resolve);
+      this.process.stdin.end();
+    });
+  }
+}
