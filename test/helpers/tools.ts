@@ -1,12 +1,18 @@
 /** Programs of the system that some tests need, and others can do without. */
 import { spawnSync } from "./child_process.ts";
+import { existsSync } from "node:fs";
 import process from "node:process";
 
-/** What a test that needs these programs, and root if it says so, is left out for; null where all is there. */
+/**
+ * What a test that needs these programs, and root if it says so, is left out for; null where all is there. An absolute
+ * path may also name a library.
+ */
 export function missing(programs: readonly string[], { root = false } = {}): string | null {
   if (process.platform !== "linux") return "this is not Linux";
   if (root && process.getuid?.() !== 0) return "not run as root";
-  const absent = programs.filter((name) => spawnSync("sh", ["-c", `command -v ${name}`]).status !== 0);
+  const absent = programs.filter((name) =>
+    name.startsWith("/") ? !existsSync(name) : spawnSync("sh", ["-c", `command -v ${name}`]).status !== 0,
+  );
   return absent.length === 0 ? null : `not installed: ${absent.join(", ")}`;
 }
 
