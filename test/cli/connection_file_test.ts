@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { connectionText, parseConnection } from "../../cli/commands/context/connection_file.ts";
+import { checkCertificates } from "../../cli/commands/context/connection_details.ts";
+import { connectionText, parseConnection } from "../../src/client/connection_file.ts";
 import { readContexts } from "../../src/client/contexts.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { proa } from "./proa.ts";
@@ -51,6 +52,6 @@ test("rejects an invalid file with the reason", () => {
     [changed({ key: null }), 'both "cert" and "key"'],
     [changed({ cert: connection.ca }), "its key does not match"],
   ] as const)
-    expect(() => parseConnection(text, "file")).toThrow(reason);
+    expect(() => checkCertificates(parseConnection(text, "import file"), "file")).toThrow(reason);
   expect(parseConnection(changed({ later: true }), "file")).toEqual(connection);
 });

@@ -1,8 +1,7 @@
 /** `proa context export`: writes the connection file with which another machine reaches this cluster. */
 import { existsSync, fchmodSync, fstatSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type Connection, connectionSummary, connectionText } from "./connection_file.ts";
-import { isContextName } from "./context_name.ts";
+import { connectionSummary } from "./connection_details.ts";
 import { failWithoutPassword } from "../../input/password.ts";
 import { adminOf } from "../../client/client.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -13,6 +12,8 @@ import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
+import { type Connection, connectionText } from "../../../src/client/connection_file.ts";
+import { isContextName } from "../../../src/lib/context_name.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
 import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";

@@ -1,11 +1,12 @@
 /** `proa context import`: saves a connection file as a context, and selects it. Contacts no cluster. */
-import { connectionSummary, parseConnection } from "./connection_file.ts";
+import { checkCertificates, connectionSummary } from "./connection_details.ts";
 import { warnIfOverridden } from "./subcommands.ts";
 import { changeContexts, withImportedContext } from "../../client/context_store.ts";
 import type { Context } from "../../context.ts";
 import { readText } from "../../input/text_file.ts";
 import { escapeControls } from "../../output/escape.ts";
 import type { RequestOf } from "../index.ts";
+import { parseConnection } from "../../../src/client/connection_file.ts";
 import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
 
 /** A CA file may be a whole trust store. Bytes. */
@@ -14,7 +15,9 @@ const fileBytesMax = 8 * 1024 * 1024;
 export function importContext({ file, replace, ...request }: RequestOf<"context import">, context: Context): void {
   const { env, output } = context;
   const text = readText(file, { what: "the connection file", bytesMax: fileBytesMax });
-  const connection = parseConnection(text, file === "-" ? "stdin" : file);
+  const source = file === "-" ? "stdin" : file;
+  const connection = parseConnection(text, `import ${source}`);
+  checkCertificates(connection, source);
   const { name = connection.name } = request;
   const { endpoints, space, user, password, ca, cert, key } = connection;
   changeContexts(context, (all) => {
