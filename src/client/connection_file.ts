@@ -5,6 +5,7 @@ import { ProaError } from "../lib/errors.ts";
 import { isRecord, readJsonText } from "../lib/json.ts";
 import { secretsInRejected } from "../lib/secrets.ts";
 import { isSpaceName } from "../lib/space_name.ts";
+import { decodeText } from "../lib/text_encoding.ts";
 import { InvalidValueError } from "../lib/value_parsers.ts";
 
 export interface Connection {
@@ -23,6 +24,8 @@ export interface Connection {
 const format = "proa-connection";
 /** Readers ignore unknown fields, so the version changes only if that would be wrong. */
 const version = 1;
+/** A longer text with a slash is more likely damaged base64. Characters. */
+const pathLengthMax = 260;
 const pemBlock = /-----BEGIN [^]*?-----END [A-Z0-9 ]+-----/;
 
 export function connectionText({ name, endpoints, space, user, password, ca, cert, key }: Connection): string {
@@ -30,16 +33,17 @@ export function connectionText({ name, endpoints, space, user, password, ca, cer
 }
 
 /**
- * Throws USAGE with the message "Cannot `action`: …". Certificates and keys are not parsed, which would take longer than
- * a whole request.
+ * Reads the file or its base64. Throws USAGE with the message "Cannot `action`: …", which quotes no part of `text`.
+ * Certificates and keys are not parsed, which would take longer than a whole request.
  */
 export function parseConnection(text: string, action: string): Connection {
   const invalid = (reason: string, hint = "create the file with proa context export, and copy all of it"): ProaError =>
     new ProaError("USAGE", `Cannot ${action}: ${reason}`, { hint });
   if (text.trim() === "") throw invalid("it is empty");
-  const json = readJsonText(text.trim());
+  const content = withoutBase64(text.trim());
+  const json = readJsonText(content);
   // The parser's message may quote a part of the key.
-  if (!json.ok) throw invalid("it is not valid JSON");
+  if (!json.ok || typeof json.value === "string") throw invalid(...syntaxErrorOf(content));
   const fields = isRecord(json.value) ? json.value : {};
   if (fields["format"] !== format || typeof fields["version"] !== "number")
     throw invalid("it is not a connection file");
@@ -67,6 +71,29 @@ export function parseConnection(text: string, action: string): Connection {
   const { cert, key } = connection;
   if ((cert === undefined) !== (key === undefined)) throw invalid('it must have both "cert" and "key", or neither');
   return connection;
+}
+
+/** `text` itself, unless it is base64 of a text that begins like a JSON object. */
+function withoutBase64(text: string): string {
+  if (!/^[\w+/=\s-]+$/.test(text)) return text;
+  const bytes = Buffer.from(text.replace(/\s/g, ""), "base64");
+  const decoded = decodeText(bytes);
+  // A truncated text may end within a character.
+  const content = (decoded.ok ? decoded.text : bytes.toString()).trim();
+  return content.startsWith("{") ? content : text;
+}
+
+function syntaxErrorOf(text: string): readonly [reason: string, hint?: string] {
+  if (text.startsWith("{"))
+    return text.endsWith("}")
+      ? ["it is not valid JSON", "a shell may have changed its quotes or backslashes; store the file as base64"]
+      : ["it is not valid JSON, because it is truncated"];
+  if (/^(["']).*\1$/s.test(text)) return ["it is enclosed in quotes", "remove the quotes"];
+  if (/^(?:\$[({\w]|%\w+%$)/.test(text))
+    return ["it holds a reference to a variable, which was not expanded", "check the name of the secret"];
+  if (text.length <= pathLengthMax && /^[^\n"]*[./\\][^\n"]*$/.test(text))
+    return ["it holds a path, not the content of a connection file", "pass the content of the file, or its base64"];
+  return ["it is not valid JSON, nor base64 of JSON"];
 }
 
 function endpointsIn(list: unknown, invalid: (reason: string) => ProaError): readonly string[] {

@@ -18,6 +18,36 @@ test("reads version 1, and writes the same text", () => {
   expect(connectionText(connection)).toBe(sample);
 });
 
+const base64 = (text: string, encoding: BufferEncoding = "utf8"): string =>
+  Buffer.from(text, encoding).toString("base64");
+
+test("reads the forms in which people store a secret", () => {
+  const windows = `\uFEFF${sample.replaceAll("\n", "\r\n")}`;
+  const wrapped = base64(sample).replace(/.{76}/g, "$&\n");
+  for (const text of [
+    ` \t${sample}\n `,
+    windows,
+    JSON.stringify(JSON.parse(sample)),
+    sample.replaceAll("\n", " "),
+    base64(sample),
+    base64(sample).replaceAll("=", ""),
+    base64(windows),
+    base64(windows, "utf16le"),
+    wrapped,
+    `\uFEFF${wrapped.replaceAll("\n", "\r\n")}\r\n`,
+    wrapped.replaceAll("\n", " "),
+  ])
+    expect(parseConnection(text, "import file")).toEqual(connection);
+});
+
+test("reports a truncated file at every length, and quotes none of it", () => {
+  for (const whole of [sample.trim(), base64(sample.trim()).replaceAll("=", "")])
+    for (let length = 2; length < whole.length; length++)
+      expect(() => parseConnection(whole.slice(0, length), "import file")).toThrow(
+        /^Cannot import file: it is not valid JSON, because it is truncated$/,
+      );
+});
+
 test("imports UTF-16 with CRLF, keeps the key private, and deletes it with the context", () =>
   inTempDirectory(async (HOME) => {
     const env = { HOME };
@@ -42,6 +72,15 @@ test("rejects an invalid file with the reason", () => {
   for (const [text, reason] of [
     [" \n", "it is empty"],
     [sample.slice(0, -40), "it is not valid JSON"],
+    [sample.replaceAll('"', ""), "it is not valid JSON"],
+    [`'${sample}'`, "it is enclosed in quotes"],
+    [`"${base64(sample)}"`, "it is enclosed in quotes"],
+    ["$(PROA_SECRET)", "a reference to a variable"],
+    ["ada.json", "it holds a path"],
+    ["/builds/shop/PROA_CONNECTION", "it holds a path"],
+    ["C:\\secrets\\ada", "it holds a path"],
+    [sample.slice(40), "it is not valid JSON, nor base64 of JSON"],
+    [base64(base64(sample)), "it is not valid JSON, nor base64 of JSON"],
     ['{"version":1,"contexts":{}}', "it is not a connection file"],
     [changed({ version: 2 }), "it has version 2"],
     [changed({ name: "../outside" }), '"name" must be'],

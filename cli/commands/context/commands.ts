@@ -61,7 +61,7 @@ const importFile = command({
   connects: false,
   summary: "Save a connection file as the current context",
   description: "Copies the certificates to the configuration directory, so the file can be deleted afterwards.",
-  args: { file: required(pathText, "a file from proa context export, or - for stdin") },
+  args: { file: required(pathText, "a file from proa context export or its base64, or - for stdin") },
   options: {
     name: option("name", newName, "the name of the context", { defaultText: "the name in the file" }),
     replace: flag("replace an existing context of this name"),
