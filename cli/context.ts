@@ -1,6 +1,7 @@
 /** What every command receives in addition to its own input: the resolved global options and the environment. */
 import { Output, stdoutIsTerminal, wantsColor, type OutputMode } from "./output/output.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
+import type { SavedContext } from "../src/client/contexts.ts";
 import type { TlsPaths } from "../src/net/tls/credentials.ts";
 import type { Command } from "./parser/command.ts";
 
@@ -34,7 +35,9 @@ export interface Globals {
   /** The token of the saved context, unless PROA_TOKEN overrides it. */
   readonly token?: string | undefined;
   /** The name of the saved context that completed these options. */
-  readonly context?: string;
+  readonly context?: string | undefined;
+  /** The settings in PROA_CONNECTION, if they completed these options in place of a saved context. */
+  readonly connection?: SavedContext | undefined;
   /** Whether `--context` has selected that context. */
   readonly isContextTyped?: boolean;
   /** The command's space; null for `default`, and for commands that do not operate on a space. */

@@ -4,7 +4,7 @@ import { runCommand } from "./commands/implementations.ts";
 import { printVersion } from "./commands/version.ts";
 import { createContext, type Environment, type Globals } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
-import { globalsInContext } from "./client/contexts.ts";
+import { connectionSettings, globalsInContext } from "./client/contexts.ts";
 import { errorReport, isNegativeAnswer } from "./output/error_report.ts";
 import { traitsOf } from "./parser/command.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
@@ -19,7 +19,7 @@ import { unreachable } from "../src/lib/assert.ts";
 import { ProaError, unlessFailed, errorWithout } from "../src/lib/errors.ts";
 import { onAmbiguousUnit } from "../src/lib/value_parsers.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
-import { readContexts } from "../src/client/contexts.ts";
+import { connectionVariable, needsConnectionVariable, readContexts } from "../src/client/contexts.ts";
 import { setProcessAuthorization } from "../src/client/credentials.ts";
 import { misplacedSecrets } from "./parser/misplaced_secrets.ts";
 import { secretsIn } from "../src/lib/secrets.ts";
@@ -97,7 +97,10 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       const isInContext = globals.context !== undefined || traits.connects;
       const resolve = (): Globals =>
         isInContext ? globalsInContext(given, processContext.env, globals.context) : given;
-      const waits = command.waitsForContext === true;
+      const request = { env: processContext.env, name: globals.context };
+      // A context may still be saved, but a variable never changes.
+      const waits =
+        command.waitsForContext === true && !needsConnectionVariable(connectionSettings(given, request.env), request);
       // The names come first: a context that a starting node saves between the two reads must count as new.
       const earlierContexts = waits
         ? new Set(unlessFailed(() => readContexts(processContext.env).contexts.keys()))
@@ -107,6 +110,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       const context = createContext({ ...processContext, commands, globals: { ...resolved, space } });
       for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
       if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
+      if (resolved.connection !== undefined) context.output.trace(`using ${connectionVariable}`);
       // A node that detaches outlives the time for which its command waits.
       if (command.timeLimit !== "step" && input.options["detach"] !== true && context.globals.timeoutMs !== null) {
         const { enforceTimeout } = await import("./process/time_limit.ts");

@@ -84,7 +84,7 @@ export function connect(options: ConnectOptions = {}): Client {
 
 /**
  * Connects to the cluster that the `proa` command would use. The order of precedence is `options`, the PROA_ variables,
- * the saved context, a running demo, and the default ports.
+ * the connection file in PROA_CONNECTION or the saved context, a running demo, and the default ports.
  */
 export function connectFromEnv({ env = process.env, ...given }: EnvironmentOptions = {}): Client {
   const options = optionsFromEnvironment(given, env);

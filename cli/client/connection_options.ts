@@ -17,15 +17,15 @@ type Flag = readonly [name: string, value: string];
  * PROA_CONTEXT, which are often set for one command only.
  */
 export function connectionFlags({ globals, env }: Context): readonly Flag[] {
-  const { context, isContextTyped } = globals;
-  const { current, contexts } = readContexts(env);
-  const saved = publicOptions(contexts.get(context ?? "") ?? {});
+  const { context, connection, isContextTyped } = globals;
+  const all = connection === undefined ? readContexts(env) : null;
+  const saved = publicOptions(connection ?? all?.contexts.get(context ?? "") ?? {});
   const flags = [...publicOptions(connectionSettings(globals, env))].flatMap(([name, value]): Flag[] => {
     const inherited = env[environmentVariableOf(name) ?? name] || saved.get(name);
     if (name === "space" && value !== (saved.get(name) ?? "default")) return [["--space", value]];
     return value === (name === "user" ? inherited?.split(":")[0] : inherited) ? [] : [[`--${name}`, value]];
   });
-  return context !== undefined && (isContextTyped === true || context !== current)
+  return context !== undefined && (isContextTyped === true || context !== all?.current)
     ? [["--context", context], ...flags]
     : flags;
 }

@@ -1,4 +1,4 @@
-/** Applies saved contexts to the global options of a command. */
+/** Applies saved contexts and PROA_CONNECTION to the global options of a command. */
 import type { Context, Environment, Globals } from "../context.ts";
 import { serviceList } from "../../src/api/endpoint_parsers.ts";
 import { givenCredentials, withContext } from "../../src/client/contexts.ts";
@@ -7,18 +7,25 @@ import type { ConnectionSettings } from "../../src/client/contexts.ts";
 /** Fills in the global options that neither a flag nor a variable has set. */
 export function globalsInContext(globals: Globals, env: Environment, name: string | undefined): Globals {
   const settings = withContext(connectionSettings(globals, env), { env, name });
-  const { context, endpoints = [], ca = null, cert = null, key = null, user, password, token, space } = settings;
-  if (context === undefined) return globals;
+  const { endpoints = [], ca = null, cert = null, key = null, inline, user, password, token, space } = settings;
+  const { context, connection } = settings;
+  if (context === undefined && connection === undefined) return globals;
   return {
     ...globals,
     context,
+    connection,
     isContextTyped: name !== undefined,
     endpoints: serviceList(endpoints.join(",")),
-    tls: (ca ?? cert ?? key) === null ? undefined : { ca, cert, key },
+    tls: (inline ?? ca ?? cert ?? key) === null ? undefined : { ca, cert, key, inline },
     user: user === undefined || password === undefined ? (user ?? null) : `${user}:${password}`,
     token,
     space: space ?? null,
   };
+}
+
+/** Whether a saved context or PROA_CONNECTION has completed the global options. */
+export function hasContext({ context, connection }: Globals): boolean {
+  return context !== undefined || connection !== undefined;
 }
 
 /** The connection settings among the global options. */

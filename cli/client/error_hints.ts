@@ -12,7 +12,7 @@ import { connectionSettings } from "./contexts.ts";
 import { withPortDiagnosis } from "./replicate_ports.ts";
 import { stoppedNodeHint } from "./stopped_node.ts";
 import { clientCommandOf, withConnection } from "./suggested_commands.ts";
-import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
+import { connectionVariable, readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
 import { processSecurity } from "../../src/client/security.ts";
 import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
@@ -129,11 +129,14 @@ async function hintForCause(
   const variable = env["PROA_ENDPOINTS"]?.trim() ?? "";
   if (variable !== "")
     return `the endpoints come from PROA_ENDPOINTS=${quoteLine([variable])}: start these nodes, or run: ${unsetCommand("PROA_ENDPOINTS")}`;
+  if (globals.connection !== undefined) return `${connectionVariable} sets these endpoints; ${start}`;
   if (globals.context === undefined) return stoppedNodeHint(env);
   return [`the context ${globals.context} sets these endpoints; ${start}; to see other contexts: `, proa`context ls`];
 }
 
 function tlsRequiredHint({ globals, env }: Context): string {
+  if (globals.connection !== undefined)
+    return `run proa context export on a host of the cluster, and store its output in ${connectionVariable}`;
   const { current, contexts } = readContexts(env);
   const saved = globals.context === undefined ? contexts.get(current ?? "") : undefined;
   if (current === null || saved === undefined || (saved.ca ?? saved.cert) === undefined)
@@ -144,37 +147,51 @@ function tlsRequiredHint({ globals, env }: Context): string {
 
 async function renewalHint(context: Context): Promise<Hint | null> {
   const steps = await renewalSteps(context);
-  const cause = `the context ${context.globals.context} was imported; if the CA was rotated or the certificate has expired, `;
+  const { context: name } = context.globals;
+  const origin =
+    name === undefined ? `the certificates come from ${connectionVariable}` : `the context ${name} was imported`;
+  const cause = `${origin}; if the CA was rotated or the certificate has expired, `;
   return steps === null ? null : [cause, ...steps];
 }
 
-/** The commands that replace an imported context with one for the same user; null if no such context is in use. */
+/** The steps that replace an imported context or PROA_CONNECTION for the same user; null if neither is in use. */
 export async function renewalSteps({ globals, env }: Context): Promise<readonly HintPart[] | null> {
-  const { context: name } = globals;
+  const { context: name, connection, tls } = globals;
+  if (connection !== undefined && tls?.inline !== undefined) {
+    const { file, command } = await exportCommand(connection, () => tls.inline?.cert);
+    return ["run on a host: ", `${command}; store the content of ${file} in ${connectionVariable}`];
+  }
   const saved = name === undefined ? undefined : readContexts(env).contexts.get(name);
   if (name === undefined || saved === undefined) return null;
   const { usesImportedFiles } = await import("./context_store.ts");
   if (!usesImportedFiles(env, name, connectionSettings(globals, env))) return null;
-  const user = await userOf(saved);
+  const { file, command } = await exportCommand(saved, () => saved.cert && readFileSync(saved.cert, "utf8"));
+  return [
+    "run on a host: ",
+    `${command}; copy the file, and run here: `,
+    proa`context import ${file} --replace --name ${name}`,
+  ];
+}
+
+async function exportCommand(
+  saved: SavedContext,
+  readCertificate: () => string | undefined,
+): Promise<{ readonly file: string; readonly command: string }> {
+  const user = saved.user ?? (await ownerOf(readCertificate));
   const file = `${user.replaceAll(/[^\w@.]/g, "_")}.json`;
   const options = [
     ...(user === "root" ? [] : optionWords("for", user)),
     ...(saved.space ? ["--space", saved.space] : []),
   ];
-  return [
-    "run on a host: ",
-    `proa context export ${quoteLine([file, ...options])}; copy the file, and run here: `,
-    proa`context import ${file} --replace --name ${name}`,
-  ];
+  return { file, command: `proa context export ${quoteLine([file, ...options])}` };
 }
 
-async function userOf({ user, cert }: SavedContext): Promise<string> {
-  if (user !== undefined || cert === undefined) return user ?? "USER";
+async function ownerOf(readCertificate: () => string | undefined): Promise<string> {
   const { certificateDetails, parseCertificate } = await import("../../src/net/tls/inspect.ts");
   try {
-    return certificateDetails(parseCertificate(readFileSync(cert, "utf8"), cert)).name;
+    return certificateDetails(parseCertificate(readCertificate() ?? "", "the certificate")).name;
   } catch {
-    return "USER"; // the file is missing or corrupt
+    return "USER"; // the certificate is missing or corrupt
   }
 }
 

@@ -64,6 +64,7 @@ export function environmentSections(): readonly Section[] {
     {
       title: "Credentials",
       rows: [
+        ["PROA_CONNECTION", "the content of a file from proa context export, or its base64; used like a context"],
         ["PROA_PASSWORD", "the password of --user"],
         ["PROA_TOKEN", "an access token from proa auth token"],
         ["PROA_JOIN_TOKEN", "the token with which a node joins a cluster"],

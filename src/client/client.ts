@@ -4,6 +4,7 @@
 import { ProaError } from "../lib/errors.ts";
 import { ClientFiles } from "../net/tls/client_files.ts";
 import { leaseError, readGrantedLease, type KeyRange } from "../wire/mod.ts";
+import type { TlsPaths } from "../net/tls/credentials.ts";
 import type {
   CallOptions,
   Condition,
@@ -16,7 +17,6 @@ import type {
   RangeOptions,
   ReadOptions,
   SizeOptions,
-  TlsFiles,
   WatchOptions,
   WatchSelection,
   WriteResult,
@@ -482,13 +482,14 @@ export class Client {
 }
 
 /** Throws a `NotAppliedError` if a TLS file is unreadable, or if the endpoints mix plain HTTP and TLS. */
-function securityFor(endpoints: readonly string[], tls: TlsFiles | undefined): Security {
+function securityFor(endpoints: readonly string[], tls: Partial<TlsPaths> | undefined): Security {
   const schemes = new Set(endpoints.flatMap((text) => hasSecureScheme(text) ?? []));
   if (schemes.size > 1 || (schemes.has(false) && tls !== undefined))
     throw invalidCall("Cannot connect: the endpoints mix http:// and TLS");
   if (tls === undefined && !schemes.has(true)) return processSecurity();
   try {
-    const files = new ClientFiles({ ca: tls?.ca ?? null, cert: tls?.cert ?? null, key: tls?.key ?? null });
+    const { ca, cert, key, inline } = tls ?? {};
+    const files = new ClientFiles({ ca: ca ?? null, cert: cert ?? null, key: key ?? null, inline });
     files.materialFor();
     return files;
   } catch (error) {

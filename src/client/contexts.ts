@@ -7,6 +7,9 @@ import { isRecord, readJson } from "../lib/json.ts";
 import { readFailure } from "../lib/system_errors.ts";
 import { hasSecureScheme, readClientEndpoint } from "../api/endpoints.ts";
 import { secretsIn } from "../lib/secrets.ts";
+import { unsetCommand } from "../lib/shell_quote.ts";
+import type { InlinePem } from "../net/tls/credentials.ts";
+import { parseConnection } from "./connection_file.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -27,26 +30,83 @@ export interface Contexts {
 /** The version of the file format. */
 export const contextsVersion = 1;
 
+/** The variable that holds the content of a connection file. */
+export const connectionVariable = "PROA_CONNECTION";
+
+export interface ContextRequest {
+  readonly env: Variables;
+  /** From `--context` or the option `context`. */
+  readonly name: string | undefined;
+}
+
+export interface CompletedSettings extends ConnectionSettings {
+  /** The name of the saved context that was used. */
+  readonly context?: string;
+  /** The settings in PROA_CONNECTION without its certificates, if that variable was used. */
+  readonly connection?: SavedContext;
+  /** The certificates in PROA_CONNECTION that no path overrides. */
+  readonly inline?: InlinePem;
+}
+
 /**
- * Completes the settings from flags and variables with the context `name`, PROA_CONTEXT or the current context.
- * `context` in the result is the name of the context that was used. Throws USAGE for an unknown name.
+ * Completes the settings from flags and variables with the context `name`, PROA_CONNECTION, PROA_CONTEXT or the current
+ * context. Throws USAGE for an unknown name or an unusable PROA_CONNECTION.
  */
-export function withContext(
-  given: ConnectionSettings,
-  { env, name }: { readonly env: Variables; readonly name: string | undefined },
-): ConnectionSettings & { readonly context?: string } {
-  const requested = name ?? (env["PROA_CONTEXT"]?.trim() || null);
+export function withContext(given: ConnectionSettings, { env, name }: ContextRequest): CompletedSettings {
+  if (needsConnectionVariable(given, { env, name })) return withConnectionVariable(given, env);
+  const requested = name ?? contextInVariable(env);
   const all = readContexts(env);
   const context = requested ?? all.current;
   if (context === null) return given;
   const saved = contextNamed(all, context);
   if (requested === null && !isSameCluster(given, saved)) return given;
+  return { context, ...overriding(given, saved) };
+}
+
+/**
+ * Whether PROA_CONNECTION must select the cluster. CI systems expand a missing secret to an empty string, so an empty
+ * value counts unless something else names the cluster.
+ */
+export function needsConnectionVariable({ endpoints }: ConnectionSettings, { env, name }: ContextRequest): boolean {
+  const text = name === undefined ? env[connectionVariable] : undefined;
+  return text !== undefined && (text.trim() !== "" || (endpoints === undefined && contextInVariable(env) === null));
+}
+
+function contextInVariable(env: Variables): string | null {
+  return env["PROA_CONTEXT"]?.trim() || null;
+}
+
+/** Reads no file. */
+function withConnectionVariable(given: ConnectionSettings, env: Variables): CompletedSettings {
+  const text = env[connectionVariable] ?? "";
+  if (contextInVariable(env) !== null)
+    throw new ProaError("USAGE", `Cannot choose a cluster: ${connectionVariable} and PROA_CONTEXT are both set`, {
+      hint: `keep only one of them, for example with: ${unsetCommand("PROA_CONTEXT")}`,
+    });
+  if (text.trim() === "")
+    throw new ProaError("USAGE", `Cannot use ${connectionVariable}: it is empty`, {
+      hint: `check that this job may read the secret; to connect without it, run: ${unsetCommand(connectionVariable)}`,
+    });
+  const { endpoints, user, password, space, ca, cert, key } = parseConnection(text, `use ${connectionVariable}`);
+  const connection = { endpoints, user, password, space };
+  const inline = {
+    ...(given.ca === undefined && { ca }),
+    ...(given.cert === undefined && { cert, key: given.key === undefined ? key : undefined }),
+  };
+  const hasPem = (inline.ca ?? inline.cert) !== undefined;
+  return {
+    ...overriding(given, connection),
+    connection,
+    ...(hasPem && { inline: { source: connectionVariable, ...inline } }),
+  };
+}
+
+function overriding(given: ConnectionSettings, saved: SavedContext): ConnectionSettings {
   const isSecure = saved.endpoints.some((endpoint) => hasSecureScheme(endpoint) === true);
   const withScheme = (endpoint: string): string =>
     isSecure && hasSecureScheme(endpoint) === null ? `https://${endpoint}` : endpoint;
   const user = given.user ?? (given.token === undefined ? saved.user : undefined);
   return {
-    context,
     endpoints: given.endpoints?.map(withScheme) ?? saved.endpoints,
     ca: given.ca ?? saved.ca,
     cert: given.cert ?? saved.cert,

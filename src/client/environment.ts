@@ -7,7 +7,7 @@ import { invalidCall } from "./outcomes.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
 
 export interface EnvironmentOptions extends ConnectOptions {
-  /** The saved context to use. Default: PROA_CONTEXT, or the current context. */
+  /** The saved context to use. Default: the connection file in PROA_CONNECTION, PROA_CONTEXT, or the current context. */
   readonly context?: string;
   /** Default: `process.env`. */
   readonly env?: Variables;
@@ -28,7 +28,8 @@ export function optionsFromEnvironment(
     space: options.space ?? variable("SPACE"),
     ...(options.credentials ?? givenCredentials(variable("USER"), env)),
   };
-  const { endpoints, ca, cert, key, user, password, token, space } = withContext(given, { env, name: context });
+  const settings = withContext(given, { env, name: context });
+  const { endpoints, ca, cert, key, inline, user, password, token, space } = settings;
   const timeoutMs =
     options.timeoutMs ??
     (timeout === undefined ? undefined : durationMs(timeout, (warning) => console.warn(`PROA_TIMEOUT: ${warning}`)));
@@ -39,6 +40,7 @@ export function optionsFromEnvironment(
     ...(ca !== undefined && { ca }),
     ...(cert !== undefined && { cert }),
     ...(key !== undefined && { key }),
+    ...(inline !== undefined && { inline }),
   };
   return {
     ...options,

@@ -5,8 +5,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { checkCertificates } from "../../cli/commands/context/connection_details.ts";
 import { connectionText, parseConnection } from "../../src/client/connection_file.ts";
-import { readContexts } from "../../src/client/contexts.ts";
+import { readContexts, type Variables } from "../../src/client/contexts.ts";
+import { optionsFromEnvironment } from "../../src/client/environment.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { commandsWith } from "./in_process.ts";
 import { proa } from "./proa.ts";
 
 /** Its key belongs to no cluster. */
@@ -65,6 +67,35 @@ test("imports UTF-16 with CRLF, keeps the key private, and deletes it with the c
     expect(existsSync(key)).toBe(false);
     expect((await proa(["context", "rm", "Other"], { env })).status).toBe(0);
     expect(readdirSync(join(HOME, ".config/proa/contexts"))).toEqual([]);
+  }));
+
+test("PROA_CONNECTION never falls back to another cluster, and local commands ignore it", () =>
+  inTempDirectory(async (HOME) => {
+    const run = commandsWith({ env: { HOME } });
+    await run("proa context add saved -e 127.0.0.1:1");
+    for (const [value, reason] of [
+      ["", "Cannot use PROA_CONNECTION: it is empty"],
+      [sample.slice(0, -40), "Cannot use PROA_CONNECTION: it is not valid JSON, because it is truncated"],
+    ]) {
+      const withValue = commandsWith({ env: { HOME, PROA_CONNECTION: value } });
+      for (const line of ["proa put a 1", "proa wait ready"]) {
+        const output = await withValue(line);
+        expect(output).toStartWith(`proa: error: ${reason}\n`);
+        expect(output).toEndWith("exit 2");
+      }
+      expect(await withValue("proa context ls")).toBe(await run("proa context ls"));
+    }
+    const both = commandsWith({ env: { HOME, PROA_CONNECTION: sample, PROA_CONTEXT: "saved" } });
+    expect(await both("proa put a 1")).toMatch(/PROA_CONNECTION and PROA_CONTEXT are both set\n.*\nexit 2$/);
+    expect(await run(`PROA_CONNECTION=${base64(sample)} proa context use saved`)).toContain("PROA_CONNECTION is set");
+
+    const endpointsOf = (env: Variables, context?: string): unknown =>
+      optionsFromEnvironment({ context }, { HOME, ...env }).endpoints;
+    expect(endpointsOf({ PROA_CONNECTION: sample, PROA_CONTEXT: " " })).toEqual(connection.endpoints);
+    expect(endpointsOf({ PROA_CONNECTION: sample, PROA_ENDPOINTS: "b:2" })).toEqual(["https://b:2"]);
+    expect(endpointsOf({ PROA_CONNECTION: "{", PROA_CONTEXT: "other" }, "saved")).toEqual(["127.0.0.1:1"]);
+    expect(endpointsOf({ PROA_CONNECTION: "\n", PROA_CONTEXT: "saved" })).toEqual(["127.0.0.1:1"]);
+    expect(endpointsOf({ PROA_CONNECTION: "", PROA_ENDPOINTS: "b:2" })).toEqual(["b:2"]);
   }));
 
 test("rejects an invalid file with the reason", () => {

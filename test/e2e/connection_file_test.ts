@@ -1,5 +1,6 @@
 /** Connecting from another machine with `proa context export` and `import`, and the grants that denials suggest there. */
 import { expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { type EmbeddedHost, staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
 import { type Host, pki } from "./host.ts";
@@ -132,6 +133,59 @@ test(
     expect(onHost).toBe("proa context export a_d_a.json --for 'a d;a'");
     await laptop.ok(`HOME=${a.home} ${onHost} && ${here}`);
     expect(await advice()).toBe("none");
+  }),
+);
+
+test(
+  "commands connect with PROA_CONNECTION alone, write no file, and print no secret",
+  withEmbeddedHosts(async (a, _, job) => {
+    await a.init("--client-certs required");
+    const password = "correct horse";
+    await a.admin.addUser({ name: "ada", password, roles: ["root"] });
+    await a.admin.createSpace({ name: "shop" });
+    const file = await a.ok("proa context export --for ada --space shop --days 2");
+    const withPassword = await a.ok(`proa context export --user 'ada:${password}' --with-password`);
+    Object.assign(job.options.env, { PROA_CONNECTION: btoa(file), HOME: `${job.home}/missing`, TMPDIR: job.home });
+    let printed = "";
+    const output = async (line: string, exit = 0): Promise<string> => {
+      const { status, stdout, stderr } = await job.run(line);
+      expect([line, status, stderr]).toEqual([line, exit, expect.any(String)]);
+      printed += stdout + stderr;
+      return stdout + stderr;
+    };
+
+    await output("proa lock deploy -v -- proa kv put a 1 -v");
+    expect((await a.connect({ space: "shop" }).get("a")).text).toBe("1");
+    expect(await output("proa wait key a && proa kv watch a --initial --count 1")).toContain("1");
+    expect(await output("printf 'whoami\\nget a\\n' | proa shell")).toMatch(/ada[^]*\n1\n?$/);
+    await output("proa get a --space default", 5);
+    expect(await output("proa get a --space none", 2)).toMatch(/proa space create none$/m);
+    expect(await output("proa auth token", 2)).toContain("not a client certificate");
+    expect(await output("proa doctor", 7)).toMatch(/ --for ada --space shop; store .* in PROA_CONNECTION/);
+    expect(JSON.parse(await job.ok("proa context export"))).toEqual({ ...JSON.parse(file), name: "proa" });
+    expect(await output(`proa whoami --cert ${a.home}/${pki}/root.crt`)).not.toContain("ada");
+    const [{ name }] = JSON.parse(await a.ok("proa context ls --json")).contexts;
+    expect(await output(`echo whoami | HOME=${a.home} proa shell --context ${name}`)).not.toContain("ada");
+
+    job.options.env.PROA_CONNECTION = withPassword;
+    expect(await output("proa whoami -v")).toContain("ada");
+    await output("PROA_PASSWORD=wrong proa get a", 8);
+    job.options.env.PROA_CONNECTION = file;
+    const token = await a.ok(`proa auth token --user 'ada:${password}'`);
+    await output(`PROA_TOKEN=${token} proa get a`);
+    await output("PROA_TOKEN=wrong proa get a", 8);
+
+    const { key, ...fields } = JSON.parse(file);
+    job.options.env.PROA_CONNECTION = JSON.stringify({ ...fields, key: key.replace("\nM", "\nA") });
+    expect(await output("proa get a", 8)).toContain("Cannot use the key in PROA_CONNECTION: it is corrupt");
+    job.options.env.PROA_CONNECTION = file;
+    await a.rotate();
+    expect(await output("proa get a", 8)).toMatch(/but PROA_CONNECTION contains .*\n[^]*store .* in PROA_CONNECTION/);
+
+    expect(readdirSync(job.home)).toEqual([]);
+    const keyLines = [key, JSON.parse(withPassword).key].flatMap((pem) => pem.trim().split("\n"));
+    for (const secret of [password, "--context", btoa(file).slice(0, 16), ...keyLines])
+      expect(printed).not.toContain(secret);
   }),
 );
 

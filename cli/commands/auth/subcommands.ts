@@ -33,7 +33,7 @@ export async function status(_request: unknown, context: Context): Promise<void>
 
 export async function token({ ttl }: RequestOf<"auth token">, context: Context): Promise<void> {
   const { user: userArgument, tls } = context.globals;
-  if (userArgument === null && typeof tls?.cert === "string")
+  if (userArgument === null && (tls?.cert ?? tls?.inline?.cert) !== undefined)
     throw new ProaError("USAGE", "Cannot sign in: a token requires a password, not a client certificate", {
       hint: [
         "run ",

@@ -24,8 +24,7 @@ import { readSigner, signCertificate } from "../../../src/net/tls/ca_files.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
-import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
-import { readPemFile } from "../../../src/net/tls/pem.ts";
+import { completePaths, onlyCa, readMaterial } from "../../../src/net/tls/files.ts";
 import { normalSerial } from "../../../src/net/tls/serial_number.ts";
 import { featureLevels } from "../../../src/wire/mod.ts";
 import { signedInUser } from "../../client/contexts.ts";
@@ -59,7 +58,7 @@ export async function exportContext(request: ExportRequest, context: Context): P
     name: isContextName(name) ? name : "proa",
     endpoints: addresses.map((address) => (tls === null ? address : `https://${address}`)),
     space: context.globals.space ?? undefined,
-    ca: tls?.ca ? readPemFile(tls.ca).certificates.join("") : undefined,
+    ca: tls === null ? undefined : readMaterial(onlyCa(tls)).ca,
     ...(await (user === undefined
       ? ownCredentials(request, tls, context)
       : credentialsFor({ ...request, user }, tls, context))),
@@ -129,7 +128,7 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
   const { cert, key } = readMaterial(tls);
   const owner = cert && certificateDetails(parseCertificate(cert, "the client certificate")).name;
   if (user === undefined || owner === undefined || owner === user) return { cert, key };
-  const security = new ClientFiles({ ca: tls.ca, cert: null, key: null });
+  const security = new ClientFiles(onlyCa(tls));
   const [endpoints, deadline] = [endpointsOf(context), performance.now() + timeoutMsDefault];
   const client = new HttpClient({ endpoints, deadline, security });
   const probes = (await client.resolve()).map((endpoint) =>

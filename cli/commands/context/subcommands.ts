@@ -6,7 +6,7 @@ import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
-import { contextNamed, type Contexts, readContexts } from "../../../src/client/contexts.ts";
+import { connectionVariable, contextNamed, type Contexts, readContexts } from "../../../src/client/contexts.ts";
 import { processSecurity } from "../../../src/client/security.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
@@ -41,7 +41,7 @@ export function use({ name, none }: RequestOf<"context use">, { env, output, run
 }
 
 export function warnIfOverridden({ env, output }: Pick<Context, "env" | "output">): void {
-  const variable = ["PROA_ENDPOINTS", "PROA_CONTEXT"].find((each) => env[each]);
+  const variable = ["PROA_ENDPOINTS", "PROA_CONTEXT", connectionVariable].find((each) => env[each]);
   if (variable !== undefined) output.note(`warning: ${variable} is set and overrides the current context`);
 }
 

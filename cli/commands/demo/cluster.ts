@@ -6,13 +6,14 @@ import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { LocalCluster, leaderOf, type NodeState, type StartFailure } from "../../../src/demo/cluster.ts";
 import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
-import { loadVariablesCommand, quoteWord } from "../../../src/lib/shell_quote.ts";
+import { loadVariablesCommand, unsetCommand, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { faultRows } from "../../../src/faults/fault_text.ts";
 import { faultJson, readFaults } from "../../../src/demo/fault_files.ts";
 import type { Layout } from "../../../src/demo/layout.ts";
 import { demoDirectory, demoTlsPaths } from "../../../src/demo/paths.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
-import { globalsInContext } from "../../client/contexts.ts";
+import { connectionSettings, globalsInContext } from "../../client/contexts.ts";
+import { connectionVariable, needsConnectionVariable } from "../../../src/client/contexts.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
 
 /** The cluster in `dir`, or this user's own. */
@@ -49,6 +50,13 @@ export function clientEnvironment(layout: Layout, { servers, secure }: ClusterFi
 
 /** Warns when --endpoints or PROA_ENDPOINTS sends commands to another cluster than this one. */
 export function warnIfOtherCluster(cluster: LocalCluster, { servers }: ClusterFile, context: Context): void {
+  // A demo does not read the variable, which may be invalid.
+  if (
+    needsConnectionVariable(connectionSettings(context.globals, context.env), { env: context.env, name: undefined })
+  ) {
+    const unset = unsetCommand(connectionVariable);
+    return context.output.note(`warning: commands use ${connectionVariable}; to reach this demo: ${unset}`);
+  }
   if (!targetsOtherCluster(servers, context)) return;
   if (context.globals.endpoints === null) {
     context.output.note("warning: commands go to the current context; to reach this demo: proa context use --none");

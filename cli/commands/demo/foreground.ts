@@ -63,7 +63,7 @@ async function supervise(
 }
 
 function promptFor({ layout }: LocalCluster, { file }: StartSuccess, context: Context): Prompt {
-  const env = { ...context.env, PROA_CONTEXT: "", ...clientEnvironment(layout, file) };
+  const env = { ...context.env, PROA_CONTEXT: "", PROA_CONNECTION: "", ...clientEnvironment(layout, file) };
   const lookup = clusterLookup({ ...context, env }, promptTimeoutMs);
   // The ids of the nodes are known even while no node runs.
   const nodes = { ...noCompletions, words: file.servers.map(({ id }) => ({ text: String(id), description: "" })) };

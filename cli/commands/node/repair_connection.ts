@@ -11,6 +11,7 @@ import { PkiDirectory } from "../../../src/server/managed/pki_directory.ts";
 import { inheritedSecurity } from "../../../src/server/recorded_security.ts";
 import { type Identity, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
 import { clientOf } from "../../client/client.ts";
+import { hasContext } from "../../client/contexts.ts";
 import { endpointsOf, explicitEndpoints } from "../../client/endpoints.ts";
 import { surveyDirectly } from "../../client/survey.ts";
 import type { nodeDirectoryOf } from "../../config/resolve.ts";
@@ -33,7 +34,7 @@ const certificateLifetimeMs = 86_400_000;
  */
 export async function connectToPeers(settings: Settings, identity: Identity, context: Context): Promise<Context> {
   const { globals } = context;
-  const isChosen = globals.context === undefined || globals.isContextTyped === true;
+  const isChosen = !hasContext(globals) || globals.isContextTyped === true;
   const given = { endpoints: endpointsOf(context), security: processSecurity() };
   const known = [...peersIn(settings, identity.nodeId), ...knownPeers(settings.data, identity.nodeId, context)];
   const endpoints = (isChosen ? explicitEndpoints(context) : null) ?? [...new Set(known)];

@@ -2,6 +2,7 @@
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
+import { hasContext } from "../../client/contexts.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { configureTls } from "../../client/security.ts";
 import { dataDirectoryOf } from "../../config/resolve.ts";
@@ -67,7 +68,7 @@ export async function showNode({ data }: RequestOf<"node status">, context: Cont
  */
 export async function useAdministratorCertificate(data: string, context: Context): Promise<void> {
   const { globals } = context;
-  if (globals.tls !== undefined && globals.context === undefined) return;
+  if (globals.tls !== undefined && !hasContext(globals)) return;
   const { PkiDirectory } = await import("../../../src/server/managed/pki_directory.ts");
   const pki = new PkiDirectory(data);
   if (!pki.has("member.json") || !pki.has("root.crt")) return;

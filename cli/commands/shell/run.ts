@@ -10,6 +10,7 @@ import { resolveAliases } from "../../parser/aliases.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import { Prompt, runWords, wordsOf } from "./prompt.ts";
+import { connectionVariable } from "../../../src/client/contexts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { utf8Text } from "../../../src/lib/key_text.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
@@ -55,10 +56,12 @@ function rejectOtherCluster(current: string | undefined, words: readonly string[
 }
 
 function environmentOf(context: Context): NodeJS.ProcessEnv {
-  const { context: name, output, timeoutMs, quiet, verbose, color } = context.globals;
+  const { context: name, connection, output, timeoutMs, quiet, verbose, color } = context.globals;
   const user = signedInUser(context);
   return {
     ...process.env,
+    // Beside the PROA_CONTEXT below, each command would reject a variable that --context has overridden.
+    ...(connection === undefined && { [connectionVariable]: undefined }),
     PROA_ENDPOINTS: endpointsOf(context).join(","),
     ...connectionVariables(context),
     ...(name !== undefined && { PROA_CONTEXT: name }),

@@ -3,7 +3,7 @@
  */
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
-import { completePaths, readMaterial, fingerprintFiles } from "./files.ts";
+import { completePaths, readMaterial, fingerprintFiles, sourceNames } from "./files.ts";
 import { withSystemTrust } from "./trust.ts";
 
 export class ClientFiles {
@@ -35,6 +35,6 @@ export class ClientFiles {
   async explain(endpoint: string, timeoutMs: number): Promise<ProaError | null> {
     const { explainFailure } = await import("./explain.ts");
     this.materialFor();
-    return explainFailure(endpoint, { material: this.fileMaterial, paths: this.paths }, timeoutMs);
+    return explainFailure(endpoint, { material: this.fileMaterial, paths: sourceNames(this.paths) }, timeoutMs);
   }
 }

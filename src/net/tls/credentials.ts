@@ -26,4 +26,15 @@ export interface TlsPaths {
   readonly ca: string | null;
   readonly cert: string | null;
   readonly key: string | null;
+  /** For a client: the texts that stand in for the paths that are null. */
+  readonly inline?: InlinePem | undefined;
+}
+
+/** Certificates and a key that exist only in memory. */
+export interface InlinePem {
+  /** Messages name this in place of a path. */
+  readonly source: string;
+  readonly ca?: string | undefined;
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
 }

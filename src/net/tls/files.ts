@@ -5,16 +5,19 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
-import { readPemFile, tlsError } from "./pem.ts";
+import { parsePem, type PemFile, readPemFile, tlsError } from "./pem.ts";
 import { trustOnly } from "./trust.ts";
 import { orNull } from "../../lib/system_errors.ts";
+
+type Part = "ca" | "cert" | "key";
 
 /** Common names of CA files, including the name that `proa cert ca` and Kubernetes secrets use. */
 const caFileNames = ["ca.crt", "ca.pem"];
 
 /** Fills in a missing key or CA path with the file next to the certificate. */
-export function completePaths({ ca, cert, key }: TlsPaths): TlsPaths {
-  if (cert === null) return { ca, cert, key };
+export function completePaths({ ca, cert, key, inline }: TlsPaths): TlsPaths {
+  const rest = inline && { inline };
+  if (cert === null) return { ca, cert, key, ...rest };
   const directory = dirname(cert);
   const stem = basename(cert).replace(/\.[^.]*$/, "");
   const findSibling = (names: readonly string[]): string | null =>
@@ -22,34 +25,57 @@ export function completePaths({ ca, cert, key }: TlsPaths): TlsPaths {
       .filter((name) => name !== basename(cert))
       .map((name) => join(directory, name))
       .find((path) => existsSync(path)) ?? null;
-  return { ca: ca ?? findSibling(caFileNames), cert, key: key ?? findSibling([`${stem}.key`, `${stem}-key.pem`]) };
+  return {
+    ca: ca ?? (inline?.ca === undefined ? findSibling(caFileNames) : null),
+    cert,
+    key: key ?? findSibling([`${stem}.key`, `${stem}-key.pem`]),
+    ...rest,
+  };
+}
+
+/** The names under which messages refer to the CA, the certificate and the key. */
+export function sourceNames(paths: TlsPaths): TlsPaths {
+  const { inline } = paths;
+  const nameOf = (part: Part): string | null => paths[part] ?? (inline?.[part] === undefined ? null : inline.source);
+  return { ca: nameOf("ca"), cert: nameOf("cert"), key: nameOf("key") };
+}
+
+/** `paths` without the certificate and the key. */
+export function onlyCa({ ca, inline }: TlsPaths): TlsPaths {
+  return { ca, cert: null, key: null, inline: inline && { source: inline.source, ca: inline.ca } };
 }
 
 /**
  * Reads the files of `paths`, which must be complete. The key may be in the certificate's file. Certificates are not
  * parsed, which would take longer than a whole request; see checks.ts. Throws TLS_FAILED.
  */
-export function readMaterial({ ca, cert, key }: TlsPaths): ClientMaterial {
+export function readMaterial(paths: TlsPaths): ClientMaterial {
+  const { ca, cert, key } = sourceNames(paths);
+  const read = (part: Part, name: string): PemFile =>
+    paths[part] === null ? parsePem(Buffer.from(paths.inline?.[part] ?? ""), name) : readPemFile(name);
   if (cert === null && key !== null)
     throw tlsError(`Cannot use the key in ${key} without its certificate`, {
       hint: "specify the certificate with --cert",
     });
   return {
-    ...(ca === null ? {} : trustOnly(certificatesIn(ca, "--ca"))),
-    ...(cert === null ? {} : { cert: certificatesIn(cert, "--cert"), key: keyIn(key ?? cert, cert) }),
+    ...(ca === null ? {} : trustOnly(certificatesIn(read("ca", ca), ca, "--ca"))),
+    ...(cert === null
+      ? {}
+      : {
+          cert: certificatesIn(read("cert", cert), cert, "--cert"),
+          key: keyIn(key === null ? read("cert", cert) : read("key", key), key ?? cert, cert),
+        }),
   };
 }
 
-function certificatesIn(path: string, option: string): string {
-  const { certificates } = readPemFile(path);
+function certificatesIn({ certificates }: PemFile, path: string, option: string): string {
   if (certificates.length > 0) return certificates.join("");
   throw tlsError(`Cannot use ${path} for ${option}: it holds a key and no certificate`, {
     hint: "pass the key with --key",
   });
 }
 
-function keyIn(path: string, cert: string): string {
-  const { keys } = readPemFile(path);
+function keyIn({ keys }: PemFile, path: string, cert: string): string {
   const [key] = keys;
   if (key !== undefined) return key;
   const reason = path === cert ? "its private key is not in the file or next to it" : `there is no key in ${path}`;

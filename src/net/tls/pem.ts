@@ -22,7 +22,11 @@ const fileBytesMax = 4 * 1024 * 1024;
 
 /** Reads the file at `path`. Throws TLS_FAILED if it is unreadable, or contains neither a certificate nor a key. */
 export function readPemFile(path: string): PemFile {
-  const bytes = bytesOf(path);
+  return parsePem(bytesOf(path), path);
+}
+
+/** {@link readPemFile} for content that is already in memory. Errors name it `path`. */
+export function parsePem(bytes: Uint8Array, path: string): PemFile {
   const blocks = blocksIn(path, bytes);
   const certificates = blocks
     .filter(({ label }) => certificateLabels.has(label))

@@ -4,9 +4,10 @@ import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import type { TlsFiles } from "../../../src/client/calls.ts";
+import { connectionText } from "../../../src/client/connection_file.ts";
 import { exchange } from "../../../src/client/http/exchange.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
-import { connect } from "../../../src/mod.ts";
+import { connect, connectFromEnv } from "../../../src/mod.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import { certificateOf } from "../../../src/net/tls/explain.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
@@ -175,3 +176,18 @@ companyTest("a connection to one address of a name verifies the name", async ({ 
     for (const outcome of await outcomesAt("other.test")) expect(outcome).toContain("Cannot trust other.test:");
   });
 });
+
+companyTest("connectFromEnv takes the certificates of PROA_CONNECTION, unless an option replaces them", (company) =>
+  withNode({ ...company.own, ca: company.root.cert }, "required", async (endpoint) => {
+    const [ca, cert, key] = [company.mid.cert, company.own.cert, company.own.key].map((path) =>
+      readFileSync(path, "utf8"),
+    );
+    const env = { PROA_CONNECTION: connectionText({ name: "ci", endpoints: [`https://${endpoint}`], ca, cert, key }) };
+    using client = connectFromEnv({ env, timeoutMs: 20_000 });
+    await client.put("a", "1");
+    expect((await client.admin.status()).node_id).toBe(1);
+    const foreign = issue(company.directory, "foreign", null, asAuthority).cert;
+    using other = connectFromEnv({ env, timeoutMs: 20_000, tls: { ca: foreign } });
+    expect(await other.get("a").then(() => "ok", String)).toContain(foreign);
+  }),
+);
