@@ -5,6 +5,7 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { type AttemptCause, CorruptError, ProaError } from "../../lib/errors.ts";
+import { errorCode } from "../../lib/system_errors.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import {
@@ -203,9 +204,11 @@ export class RpcConnection {
     }
   }
 
-  /** Fails the waiting requests because the certificate files are unreadable. */
+  /** Fails the waiting requests because the certificate files are unreadable or corrupt. */
   private failPending(error: unknown): void {
     this.isResolvingTls = false;
+    // Node.js parses the certificates before it opens a socket. As on other runtimes, the diagnosis then finds the cause.
+    if (errorCode(error)?.startsWith("ERR_OSSL_") === true) return this.disconnect(closeFailure({ reason: "" }, false));
     if (!(error instanceof ProaError)) throw error;
     this.disconnect(failureOfError(error));
   }

@@ -191,3 +191,11 @@ companyTest("connectFromEnv takes the certificates of PROA_CONNECTION, unless an
     expect(await other.get("a").then(() => "ok", String)).toContain(foreign);
   }),
 );
+
+companyTest("a call over /rpc names a corrupt key", ({ root, own }) =>
+  withNode({ ...own, ca: root.cert }, "required", async (endpoint) => {
+    writeFileSync(`${own.key}.corrupt`, readFileSync(own.key, "utf8").replace("\nM", "\nA"));
+    const outcome = await putAt(endpoint, { ca: root.cert, cert: own.cert, key: `${own.key}.corrupt` });
+    expect(outcome).toContain(`Cannot use the key in ${own.key}.corrupt: it is corrupt`);
+  }),
+);
