@@ -1,13 +1,14 @@
-/** The views Access and Changes in a real browser, on one node with users, through `proa ui`. */
+/** The views Access, Changes and Keys in a real browser, on one node with users, through `proa ui`. */
 import { expect, test } from "bun:test";
 import type { Client } from "../../src/mod.ts";
 import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { browserIsMissing, expectPresentable, type Page, withPage } from "./browser.ts";
+import { confirmsInvalidJson } from "./key_view_steps.ts";
 import { clientOf, textsOf, visit, withUi } from "./signed_in.ts";
 
 test.skipIf(browserIsMissing !== null)(
-  `the dashboard shows access and changes, and reverts a revision${leftOut(browserIsMissing)}`,
+  `the dashboard shows access and changes, reverts a revision, and edits keys${leftOut(browserIsMissing)}`,
   withHosts(async (host) => {
     await host.start(`proa node start --init --advertise ${host.at}`);
     const token = await host.token();
@@ -23,6 +24,7 @@ test.skipIf(browserIsMissing !== null)(
         const revision = await listsChanges(page, { root, ada });
         await revertsAfterPreview(page, root, revision);
         await filtersChanges(page, root, host);
+        await confirmsInvalidJson(page, root);
       });
       await namesItsTarget(page, root, host);
     });

@@ -136,6 +136,7 @@ async function linksToKeys(page: Page, client: Client): Promise<void> {
   await page.keyboard.type("p/1"); // the shortcuts of the page
   await page.getByText("Not valid JSON").waitFor();
   await page.keyboard.press("Control+Enter");
+  await click(page, "Save anyway");
   await page.locator("pre", { hasText: '{"port": 1}p/1' }).waitFor();
   await click(page, "Edit");
   await page.goBack();

@@ -9,7 +9,7 @@ import { isConditional, isValueShown, loadHistory, mode, selectKey, writeError }
 import { refresh } from "./key_state.ts";
 import { withLineEndings } from "./line_endings.ts";
 import type { Version } from "./shapes.ts";
-import { jsonError, syntaxOf } from "./value_syntax.ts";
+import { isJson, jsonError, syntaxOf } from "./value_syntax.ts";
 import { utf8Text } from "../../lib/key_text.ts";
 import { ErrorNotice, fieldOf, submitTo, useFormFocus } from "./form.tsx";
 
@@ -36,19 +36,39 @@ export function KeyForm({
   /** Null until the user has typed. */
   const [typed, setTyped] = useState<string | null>(null);
   const text = typed ?? initial;
-  const syntax = encoding === "text" ? syntaxOf(edited?.key ?? "", text) : "text";
-  const syntaxError = useMemo(() => (syntax === "json" ? jsonError(text) : null), [syntax, text]);
+  const [newKey, setNewKey] = useState("");
+  const key = edited?.key ?? newKey;
+  const wasJson = useMemo(() => isJson(key, original ?? ""), [key, original]);
+  const syntax = encoding !== "text" ? "text" : wasJson ? "json" : syntaxOf(key, text);
+  const syntaxError = useMemo(
+    () => (syntax !== "json" ? null : wasJson && text.trim() === "" ? "the value is empty" : jsonError(text)),
+    [syntax, wasJson, text],
+  );
+  /** The invalid text that the user has tried to save. */
+  const [unconfirmed, setUnconfirmed] = useState<string | null>(null);
   const lease = edited?.version.lease ?? 0;
   const ref = useFormFocus<HTMLFormElement>(mode.value !== "view");
   const send = async (form: FormData): Promise<void> => {
     writeError.value = await put(form, { edited, encoding, text: withLineEndings(text, original ?? "") });
   };
   return (
-    <form ref={ref} class="form" onSubmit={submitTo(send)}>
+    <form
+      ref={ref}
+      class="form"
+      onSubmit={submitTo((form) => (syntaxError === null ? send(form) : setUnconfirmed(text)))}
+    >
       {edited === undefined && (
         <label>
           Key
-          <input name="key" required autocomplete="off" spellcheck={false} class="mono" placeholder="greeting" />
+          <input
+            name="key"
+            required
+            autocomplete="off"
+            spellcheck={false}
+            class="mono"
+            placeholder="greeting"
+            onInput={({ currentTarget }) => setNewKey(currentTarget.value)}
+          />
         </label>
       )}
       {encoding === "file" ? (
@@ -60,7 +80,7 @@ export function KeyForm({
         <div class="field">
           <span>Value{syntax !== "text" && `, ${syntax.toUpperCase()}`}</span>
           <Editor initial={initial} syntax={syntax} hasFocus={edited !== undefined} onChange={setTyped} />
-          {syntaxError !== null && <p class="warning">Not valid JSON, but it can be saved: {syntaxError}</p>}
+          {syntaxError !== null && <p class="warning">Not valid JSON: {syntaxError}</p>}
         </div>
       )}
       <div class="row">
@@ -108,8 +128,31 @@ export function KeyForm({
           </label>
         )}
       </div>
+      {syntaxError !== null && unconfirmed === text && <InvalidJsonConfirmation send={send} />}
       <ErrorNotice text={writeError.value} />
     </form>
+  );
+}
+
+function InvalidJsonConfirmation({ send }: { readonly send: (form: FormData) => Promise<void> }): JSX.Element {
+  const ref = useFormFocus<HTMLDivElement>(); // not on the button, which a repeated Enter would press
+  return (
+    <div ref={ref} tabIndex={-1} class="confirmation" role="group" aria-label="Confirm invalid JSON">
+      <p>
+        <b>Save invalid JSON?</b> A program that parses this value may fail.
+      </p>
+      <div class="row">
+        <button
+          type="button"
+          class="danger"
+          onClick={({ currentTarget: { form } }) => {
+            if (form?.reportValidity() === true) void send(new FormData(form));
+          }}
+        >
+          Save anyway
+        </button>
+      </div>
+    </div>
   );
 }
 

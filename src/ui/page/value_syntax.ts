@@ -11,6 +11,11 @@ export function syntaxOf(key: string, text: string): Syntax {
   return /^(#.*\r?\n|\r?\n)*(---|[\w.-]+:)(\s|$)/.test(start) ? "yaml" : "text";
 }
 
+/** Whether the value of `key` looks like JSON and parses. */
+export function isJson(key: string, text: string): boolean {
+  return syntaxOf(key, text) === "json" && text.trim() !== "" && jsonError(text) === null;
+}
+
 /** Why `text` is not JSON; null if it is, or is empty. */
 export function jsonError(text: string): string | null {
   try {
