@@ -30,3 +30,25 @@ export async function confirmsInvalidJson(page: Page, root: Client): Promise<voi
   await button(page, "Put").click();
   await confirmation.waitFor();
 }
+
+export async function formatsJsonOnRequest(page: Page, root: Client): Promise<void> {
+  const stored = '{"id":12345678901234567890,"rates":[1.0,1E3]}';
+  const formatted = '{\n  "id": 12345678901234567890,\n  "rates": [\n    1.0,\n    1E3\n  ]\n}';
+  const saved = async (version: number): Promise<string | undefined> => {
+    await button(page, "Save").click();
+    await page.getByText(`version ${version},`).waitFor();
+    return (await root.get("json/compact"))?.text;
+  };
+  await root.put("json/compact", stored);
+  await visit(page, "?key=json/compact");
+  await button(page, "Show").click();
+  expect(await page.locator("pre").textContent()).toBe(formatted);
+  await button(page, "Show as stored").click();
+  await page.getByText(stored).waitFor();
+  await button(page, "Edit").click();
+  expect(await saved(2)).toBe(stored);
+  await button(page, "Edit").click();
+  await button(page, "Format").click();
+  await page.locator(".cm-line", { hasText: /^ {4}1E3$/ }).waitFor();
+  expect(await saved(3)).toBe(formatted);
+}

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { bytesOfText } from "../../src/ui/page/bytes.ts";
 import { changedPlace, placeOf, queryOf } from "../../src/ui/page/place.ts";
-import { jsonError, syntaxOf } from "../../src/ui/page/value_syntax.ts";
+import { formatJson, jsonError, syntaxOf } from "../../src/ui/page/value_syntax.ts";
 
 test("a URL preserves every byte of a key", () => {
   const key = String.fromCharCode(...Array.from({ length: 256 }, (_, byte) => byte)) + "&at=1%41";
@@ -42,6 +42,14 @@ test("the editor chooses the syntax by the key, then by the text", () => {
   const texts = [' {"a": 1}', "[1, 2]", "# note\r\nport: 80", "[section]\na=1", "postgres://db/app", ""];
   expect(texts.map((text) => syntaxOf("a", text))).toEqual(["json", "json", "yaml", "text", "text", "text"]);
   expect(["\uFEFF{}", "", "{"].map((text) => jsonError(text) === null)).toEqual([true, true, false]);
+});
+
+test("formatting JSON changes only the white space between tokens", () => {
+  expect(formatJson('\uFEFF { "a" :{ },"a":[\r\n],"2":-0.10e+2,"1":"\\u00e9 \\\\\\" {,:"}\n').split("\n")).toEqual([
+    ...["\uFEFF{", '  "a": {},', '  "a": [],', '  "2": -0.10e+2,', '  "1": "\\u00e9 \\\\\\" {,:"', "}", ""],
+  ]);
+  expect(formatJson('["cut, off')).toBe('[\n  "cut, off');
+  expect(formatJson("[".repeat(8000) + "]".repeat(8000)).length).toBeLessThan(1_000_000);
 });
 
 test("a plus is a space in an author, but not in a key", () => {

@@ -13,6 +13,8 @@ import type { Syntax } from "./value_syntax.ts";
 interface EditorProps {
   /** The text to start from. A change of it discards the edits. */
   readonly initial: string;
+  /** Each new object replaces the text, as an edit that the user can undo. */
+  readonly replacement: { readonly text: string } | null;
   readonly syntax: Syntax;
   readonly hasFocus: boolean;
   /** Receives the text with `\n` as its only line ending. */
@@ -23,7 +25,7 @@ const languages: Readonly<Record<Syntax, Extension>> = { json: json(), yaml: yam
 const language = new Compartment();
 
 /** Must be inside a form, which Ctrl-Enter submits. */
-export function Editor({ initial, syntax, hasFocus, onChange }: EditorProps): JSX.Element {
+export function Editor({ initial, replacement, syntax, hasFocus, onChange }: EditorProps): JSX.Element {
   const host = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | null>(null);
   useLayoutEffect(() => {
@@ -51,6 +53,11 @@ export function Editor({ initial, syntax, hasFocus, onChange }: EditorProps): JS
     () => view.current?.dispatch({ effects: language.reconfigure(languages[syntax]) }),
     [initial, syntax],
   );
+  useLayoutEffect(() => {
+    const editor = view.current;
+    if (editor === null || replacement === null) return;
+    editor.dispatch({ changes: { from: 0, to: editor.state.doc.length, insert: replacement.text } });
+  }, [replacement]);
   return <div class="editor" data-syntax={syntax} ref={host} />;
 }
 

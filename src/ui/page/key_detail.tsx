@@ -1,7 +1,7 @@
 /** One key: its value, its lease and its history. The value is in the document only after the user has asked for it. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Bytes, hexDump, displayText, valueOf } from "./bytes.ts";
 import { DeleteConfirmation, DeletedVersion } from "./key_deletion.tsx";
 import { KeyForm } from "./key_form.tsx";
@@ -14,6 +14,7 @@ import { duration, integer } from "./texts.ts";
 import { sizeText } from "../../lib/size.ts";
 import { utf8Text } from "../../lib/key_text.ts";
 import { ErrorNotice } from "./form.tsx";
+import { formatJson, isJson } from "./value_syntax.ts";
 
 /** The maximum number of bytes shown of a value. */
 const shownBytesMax = 16 * 1024;
@@ -146,6 +147,8 @@ function Value({ version }: { readonly version: Version }): JSX.Element {
   const isText = utf8Text(value) !== null;
   // Truncation may split a character, so this decoder is lenient.
   const text = isText ? new TextDecoder().decode(shown) : hexDump(shown);
+  const formatted = useMemo(() => (isJson("", version.value ?? "") ? formatJson(text) : text), [version]);
+  const [isFormatted, setFormatted] = useState(true);
   const save = (): void => {
     const link = document.createElement("a");
     link.href = URL.createObjectURL(new Blob([value]));
@@ -156,8 +159,15 @@ function Value({ version }: { readonly version: Version }): JSX.Element {
   return (
     <>
       <pre tabIndex={0} aria-label="Value" class={isText ? "" : "hex"}>
-        {text}
+        {isFormatted ? formatted : text}
       </pre>
+      {formatted !== text && (
+        <p>
+          <button type="button" class="chip" onClick={() => setFormatted(!isFormatted)}>
+            {isFormatted ? "Show as stored" : "Show formatted"}
+          </button>
+        </p>
+      )}
       {(!isText || value.length > shownBytesMax) && (
         <p class="small dim row">
           {sizeText(value.length)}

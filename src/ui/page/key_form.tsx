@@ -9,7 +9,7 @@ import { isConditional, isValueShown, loadHistory, mode, selectKey, writeError }
 import { refresh } from "./key_state.ts";
 import { withLineEndings } from "./line_endings.ts";
 import type { Version } from "./shapes.ts";
-import { isJson, jsonError, syntaxOf } from "./value_syntax.ts";
+import { formatJson, isJson, jsonError, syntaxOf } from "./value_syntax.ts";
 import { utf8Text } from "../../lib/key_text.ts";
 import { ErrorNotice, fieldOf, submitTo, useFormFocus } from "./form.tsx";
 
@@ -36,6 +36,7 @@ export function KeyForm({
   /** Null until the user has typed. */
   const [typed, setTyped] = useState<string | null>(null);
   const text = typed ?? initial;
+  const [replacement, setReplacement] = useState<{ readonly text: string } | null>(null);
   const [newKey, setNewKey] = useState("");
   const key = edited?.key ?? newKey;
   const wasJson = useMemo(() => isJson(key, original ?? ""), [key, original]);
@@ -78,8 +79,26 @@ export function KeyForm({
         </label>
       ) : (
         <div class="field">
-          <span>Value{syntax !== "text" && `, ${syntax.toUpperCase()}`}</span>
-          <Editor initial={initial} syntax={syntax} hasFocus={edited !== undefined} onChange={setTyped} />
+          <div class="row">
+            <span class="grow">Value{syntax !== "text" && `, ${syntax.toUpperCase()}`}</span>
+            {syntax === "json" && (
+              <button
+                type="button"
+                class="chip"
+                disabled={syntaxError !== null}
+                onClick={() => setReplacement({ text: formatJson(text) })}
+              >
+                Format
+              </button>
+            )}
+          </div>
+          <Editor
+            initial={initial}
+            replacement={replacement}
+            syntax={syntax}
+            hasFocus={edited !== undefined}
+            onChange={setTyped}
+          />
           {syntaxError !== null && <p class="warning">Not valid JSON: {syntaxError}</p>}
         </div>
       )}
@@ -91,6 +110,7 @@ export function KeyForm({
             onChange={(event) => {
               const chosen = event.currentTarget.value as Encoding; // the options below
               setEncoding(chosen);
+              setReplacement(null);
               setInitial(typed ?? textIn(chosen));
             }}
           >

@@ -1,4 +1,4 @@
-/** Guesses the format of a value for the editor. The store itself treats all values as bytes. Pure. */
+/** Guesses the format of a value, and indents JSON. The store itself treats all values as bytes. Pure. */
 
 export type Syntax = "json" | "yaml" | "text";
 
@@ -25,4 +25,30 @@ export function jsonError(text: string): string | null {
     if (!(error instanceof SyntaxError)) throw error;
     return error.message;
   }
+}
+
+/** Deeper levels are not indented further, because the result would grow with the square of the depth. */
+const indentedLevelsMax = 20;
+
+/**
+ * Indents valid JSON, or its beginning. Only the white space between tokens changes: `JSON.stringify` would round large
+ * numbers, respell others, and reorder or drop properties.
+ */
+export function formatJson(text: string): string {
+  let depth = 0;
+  const newLine = (): string => `\n${"  ".repeat(Math.min(depth, indentedLevelsMax))}`;
+  return text.replaceAll(/"[^"\\]*(?:\\.[^"\\]*)*"?|[[{]\s*[\]}]|[[\]{},:]|[ \t\r\n]+/g, (token, at: number) => {
+    if (token.startsWith('"')) return token;
+    if (token === ":") return ": ";
+    if (token === ",") return `,${newLine()}`;
+    if (token === "[" || token === "{") {
+      depth++;
+      return token + newLine();
+    }
+    if (token === "]" || token === "}") {
+      depth--;
+      return newLine() + token;
+    }
+    return at + token.length === text.length && token.endsWith("\n") ? "\n" : token.replaceAll(/\s/g, "");
+  });
 }
