@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import type { Client } from "../../src/mod.ts";
 import { expectPresentable, type Page } from "./browser.ts";
 import { button } from "./controls.ts";
-import { visit } from "./signed_in.ts";
+import { textsOf, visit } from "./signed_in.ts";
 
 export async function confirmsInvalidJson(page: Page, root: Client): Promise<void> {
   const editor = page.getByRole("textbox", { name: "Value" });
@@ -51,4 +51,11 @@ export async function formatsJsonOnRequest(page: Page, root: Client): Promise<vo
   await button(page, "Format").click();
   await page.locator(".cm-line", { hasText: /^ {4}1E3$/ }).waitFor();
   expect(await saved(3)).toBe(formatted);
+}
+
+export async function omitsPrefixFromRows(page: Page, root: Client): Promise<void> {
+  await root.txn({ then: ["shop/eu/db/url", "shop/eu/debug"].map((put) => ({ put, value: "1" })) });
+  await visit(page, "?view=keys&prefix=shop/eu/d");
+  await page.getByText("2 keys at revision").waitFor();
+  expect(await textsOf(page.locator(".tree .mono"))).toEqual(["shop/eu/", "▾ db/", "url", "debug"]);
 }

@@ -12,6 +12,7 @@ import { resetSelection, selectKey, startPut } from "./key_selection.ts";
 import * as keys from "./key_state.ts";
 import { Link } from "./link.tsx";
 import { navigate, pastTime, selectedKey, selectedPrefix, space } from "./location.ts";
+import { KeyText } from "./permission_text.tsx";
 import { PastNotice, TimeField } from "./time_field.tsx";
 import { latest, staleness, view } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
@@ -105,6 +106,7 @@ export function KeysPanel(): JSX.Element {
 function Tree(): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const rows = keys.rows.value;
+  const folder = selectedPrefix.value.slice(0, selectedPrefix.value.lastIndexOf("/") + 1);
   const first = Math.max(0, Math.floor(scrollOffset.value / rowHeight) - overscanRows);
   const visibleRows = rows.slice(first, first + Math.ceil(windowHeight.value / rowHeight) + 2 * overscanRows);
   useEffect(() => void keys.fetchLeasesOf(visibleRows), [rows, first]);
@@ -144,7 +146,15 @@ function Tree(): JSX.Element {
   return (
     <div class="tree" style={{ "--revision-width": `${integer(keys.listedRevision.value).length}ch` }}>
       <div class="columns" aria-hidden="true">
-        <span>Key</span>
+        <span>
+          Key
+          {folder !== "" && (
+            <>
+              {" "}
+              in <KeyText bytes={folder} />
+            </>
+          )}
+        </span>
         <span class="lease">Lease or change</span>
         <span class="num">Revision</span>
       </div>
@@ -217,7 +227,7 @@ function RowLine({
     return (
       <div {...shared} class={`${at} folder`} aria-expanded={row.isOpen}>
         <b class="mono" style={indent} title={displayText(row.path)}>
-          {row.isOpen ? "▾" : "▸"} {labelOf(row.path, row.depth)}
+          {row.isOpen ? "▾" : "▸"} {labelOf(row.path)}
         </b>
         <span class="dim small">{tallyText(row.tally)}</span>
       </div>
@@ -236,7 +246,7 @@ function RowLine({
       data-key={displayText(row.key)}
     >
       <span class="mono name" style={indent} title={displayText(row.key)}>
-        {labelOf(row.key, row.depth)}
+        {labelOf(row.key)}
       </span>
       <span class="lease small">{isNew ? <b>changed</b> : leaseText(row.item.lease, now)}</span>
       <span class="num revision">{integer(row.item.mod_revision)}</span>
@@ -248,10 +258,9 @@ function tallyText({ count, hasMore }: Tally): string {
   return hasMore ? `${integer(count)}+ keys` : plural(count, "key");
 }
 
-/** The last segment of a key or folder, including a trailing slash. The top level has no parent row, so it is in full. */
-function labelOf(key: Bytes, depth: number): string {
-  const part = depth === 0 ? key : key.slice(key.slice(0, -1).lastIndexOf("/") + 1);
-  return displayText(part);
+/** The last segment of a key or folder, including a trailing slash. */
+function labelOf(key: Bytes): string {
+  return displayText(key.slice(key.slice(0, -1).lastIndexOf("/") + 1));
 }
 
 function leaseText(lease: number | undefined, now: number): string {
