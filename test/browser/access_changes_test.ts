@@ -4,7 +4,7 @@ import type { Client } from "../../src/mod.ts";
 import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { browserIsMissing, expectPresentable, type Page, withPage } from "./browser.ts";
-import { confirmsInvalidJson, formatsJsonOnRequest, omitsPrefixFromRows } from "./key_view_steps.ts";
+import { confirmsInvalidJson, formatsJsonOnRequest, omitsPrefixFromRows, listsLocksLast } from "./key_view_steps.ts";
 import { clientOf, textsOf, visit, withUi } from "./signed_in.ts";
 
 test.skipIf(browserIsMissing !== null)(
@@ -27,6 +27,7 @@ test.skipIf(browserIsMissing !== null)(
         await confirmsInvalidJson(page, root);
         await formatsJsonOnRequest(page, root);
         await omitsPrefixFromRows(page, root);
+        await listsLocksLast(page, root);
       });
       await namesItsTarget(page, root, host);
     });

@@ -18,6 +18,7 @@ test.skipIf(browserIsMissing !== null)(
     using root = clientOf(host);
     await root.admin.createSpace({ name: "other" });
     const rights = [
+      { access: "readwrite", prefix: "/proa/lock/job/" },
       { access: "read", prefix: "shared/" },
       { access: "write", prefix: "team/", space: "other" },
     ];
@@ -32,6 +33,7 @@ test.skipIf(browserIsMissing !== null)(
 
 async function limitsUser(page: Page, revision: number): Promise<void> {
   await page.getByText("You may not read all keys in space default. You may read:").waitFor();
+  expect(await textsOf(page.locator(".forbidden li"))).toEqual(["prefix shared/", "prefix /proa/lock/job/"]);
   if (runsAllSetups) await expectPresentable(page, "changes-forbidden");
   await page.getByRole("link", { name: "prefix shared/" }).click();
   await revertButton(page, revision).click();

@@ -59,3 +59,16 @@ export async function omitsPrefixFromRows(page: Page, root: Client): Promise<voi
   await page.getByText("2 keys at revision").waitFor();
   expect(await textsOf(page.locator(".tree .mono"))).toEqual(["shop/eu/", "▾ db/", "url", "debug"]);
 }
+
+export async function listsLocksLast(page: Page, root: Client): Promise<void> {
+  const locks = ["a", "b", "c", "d"].map((name) => ({ access: "readwrite", prefix: `/proa/lock/${name}/` }) as const);
+  await root.admin.addRole({ name: "shop", rights: [...locks, { access: "read", prefix: "shop/" }] });
+  await visit(page, "?view=access");
+  expect(await page.locator('[data-role="shop"] p').first().innerText()).toBe("read prefix shop/");
+  await root.txn({ then: ["/proa/lock/a/1", "/web", "zone"].map((put) => ({ put, value: "1" })) });
+  await visit(page, "?view=keys");
+  await page.getByText(/keys at revision/).waitFor();
+  await page.getByRole("tree").press("End");
+  await page.getByRole("treeitem", { name: "proa/" }).waitFor();
+  expect((await textsOf(page.locator(".rows .mono"))).slice(-4)).toEqual(["zone", "▾ /", "web", "▸ proa/"]);
+}

@@ -6,6 +6,9 @@ import { utf8Text, escapeInvisible } from "../../lib/key_text.ts";
 
 export type Bytes = string;
 
+/** The prefix of the keys that proa writes itself, such as those of locks. */
+export const systemPrefix = "/proa/";
+
 const encoder = new TextEncoder();
 
 export function bytesOfText(text: string): Bytes {

@@ -13,7 +13,7 @@ import { Link } from "./link.tsx";
 import { navigate, selectedAuthor, selectedKey, selectedPrefix, space } from "./location.ts";
 import { useExcerpt } from "./long_list.tsx";
 import { ExtentText, KeyText } from "./permission_text.tsx";
-import { type Extent, extentOf } from "./permissions.ts";
+import { dataFirst, type Extent, extentOf } from "./permissions.ts";
 import { RevertPanel } from "./revert_panel.tsx";
 import { currentRevert } from "./revert_state.ts";
 import { staleness } from "./state.ts";
@@ -195,7 +195,9 @@ function Forbidden({ scope: { space, key, prefix } }: { readonly scope: Scope })
   useEffect(() => {
     void api.getPermissions().then((response) => {
       if (!response.ok || response.value === null) return;
-      const readable = response.value.filter((one) => one.space === space && one.access !== "write").map(extentOf);
+      const readable = dataFirst(response.value)
+        .filter((one) => one.space === space && one.access !== "write")
+        .map(extentOf);
       setExtents([...new Map(readable.map((extent) => [JSON.stringify(extent), extent])).values()]);
     });
   }, []);

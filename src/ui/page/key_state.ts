@@ -2,7 +2,7 @@
 import { effect, signal } from "@preact/signals";
 import type { Json } from "../../api/types.ts";
 import * as api from "./api.ts";
-import { prefixEnd, type Bytes } from "./bytes.ts";
+import { prefixEnd, type Bytes, systemPrefix } from "./bytes.ts";
 import { counterAt } from "./key_counts.ts";
 import {
   completed,
@@ -214,7 +214,9 @@ async function addLevel(found: Row[], options: LevelOptions): Promise<Tally> {
   const { path, depth, source, counter, isOpenByDefault } = options;
   const level = await levelBelow(source, path, entryLimits.get(path) ?? levelEntries);
   const entries: Entry[] = [];
-  for (const listed of level.entries) {
+  // In byte order, the folders that lead to the locks would precede the user's data.
+  const rank = (entry: Entry): number => Number(entry.kind === "folder" && systemPrefix.startsWith(entry.path));
+  for (const listed of level.entries.toSorted((a, b) => rank(a) - rank(b))) {
     const entry = listed.kind === "key" ? listed : { ...listed, ...(await completed(listed, listed.path, counter)) };
     entries.push(entry);
     const row = rowOf(entry, depth, isOpenByDefault);
@@ -229,7 +231,7 @@ function rowOf(entry: Entry, depth: number, isOpenByDefault: boolean): Row {
   if (entry.kind === "key") return { kind: "key", depth, key: entry.key, item: entry.item };
   const { path, count, hasMore } = entry;
   // Locks have a panel of their own.
-  const isOpen = toggled.has(path) !== ((isOpenByDefault && path !== "/proa/") || linkedKey.startsWith(path));
+  const isOpen = toggled.has(path) !== ((isOpenByDefault && path !== systemPrefix) || linkedKey.startsWith(path));
   return { kind: "folder", depth, path, isOpen, tally: { count, hasMore } };
 }
 

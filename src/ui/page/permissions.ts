@@ -1,7 +1,7 @@
 /** Describes permissions, and finds the users that may access a key. Pure. The node's own `Rights` make each decision. */
 import type { Json } from "../../api/types.ts";
 import { Rights } from "../../auth/rights.ts";
-import { type Bytes, bytesOfText, prefixEnd, toUint8Array } from "./bytes.ts";
+import { type Bytes, bytesOfText, prefixEnd, systemPrefix, toUint8Array } from "./bytes.ts";
 import type { Permission, RangeField } from "./shapes.ts";
 
 export type User = Json<"user">;
@@ -75,6 +75,12 @@ export function rightsOf(permissions: readonly Permission[], space: string): Rig
       };
     }),
   );
+}
+
+/** Moves the permissions for proa's own keys, such as locks, after those for the user's data. */
+export function dataFirst(permissions: readonly Permission[]): readonly Permission[] {
+  const rank = (permission: Permission): number => Number(extentOf(permission).start.startsWith(systemPrefix));
+  return permissions.toSorted((a, b) => rank(a) - rank(b));
 }
 
 export function extentOf(permission: Permission): Extent {

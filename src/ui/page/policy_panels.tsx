@@ -8,7 +8,7 @@ import { displayText, displayName } from "./bytes.ts";
 import { defaultSpace } from "./location.ts";
 import { useExcerpt } from "./long_list.tsx";
 import { PermissionText } from "./permission_text.tsx";
-import { extentOf, type Role, rootRole, type User } from "./permissions.ts";
+import { dataFirst, extentOf, type Role, rootRole, type User } from "./permissions.ts";
 import { integer } from "./texts.ts";
 
 const rolesShown = 8;
@@ -73,7 +73,7 @@ function searchedText({ name, rights }: Role): string {
 }
 
 function RoleRow({ role, userCount }: { readonly role: Role; readonly userCount: number | null }): JSX.Element {
-  const { shown, more } = useExcerpt(role.rights, permissionsShown, "permissions");
+  const { shown, more } = useExcerpt(dataFirst(role.rights), permissionsShown, "permissions");
   // Most clusters have one space, whose name would only be noise.
   const impliedSpace = role.rights.every(({ space }) => space === defaultSpace) ? defaultSpace : null;
   return (
