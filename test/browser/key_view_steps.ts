@@ -72,3 +72,12 @@ export async function listsLocksLast(page: Page, root: Client): Promise<void> {
   await page.getByRole("treeitem", { name: "proa/" }).waitFor();
   expect((await textsOf(page.locator(".rows .mono"))).slice(-4)).toEqual(["zone", "▾ /", "web", "▸ proa/"]);
 }
+
+/** The user may read `shared/a`, but not write it. */
+export async function offersNoForbiddenEdit(page: Page): Promise<void> {
+  await visit(page, "?key=shared/a");
+  await page.getByText("You can only read this key.").waitFor();
+  expect(await page.getByRole("button", { name: /^(Edit|Delete)$/ }).count()).toBe(0);
+  await visit(page, "?key=/proa/lock/job/1");
+  await button(page, "Edit").waitFor();
+}

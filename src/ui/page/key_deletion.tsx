@@ -8,7 +8,7 @@ import { type Bytes, displayText, toUint8Array, valueOf } from "./bytes.ts";
 import { ErrorNotice, useFormFocus } from "./form.tsx";
 import { writeErrorText } from "./key_form.tsx";
 import { history, isConditional, mode, writeError } from "./key_selection.ts";
-import { refresh } from "./key_state.ts";
+import { mayWrite, refresh } from "./key_state.ts";
 import { defaultSpace, space } from "./location.ts";
 import type { Version } from "./shapes.ts";
 import { integer } from "./texts.ts";
@@ -80,9 +80,11 @@ export function DeletedVersion({ name, revision }: { readonly name: Bytes; reado
         ) : isLockEntry(name, previous) ? (
           <span class="dim small">The key belonged to a lock, and cannot be restored.</span>
         ) : (
-          <button type="button" class="main" onClick={() => void restore(previous)}>
-            {isOrphaned ? "Restore without a lease" : "Undo delete"}
-          </button>
+          mayWrite(name) && (
+            <button type="button" class="main" onClick={() => void restore(previous)}>
+              {isOrphaned ? "Restore without a lease" : "Undo delete"}
+            </button>
+          )
         )}
       </div>
       <ErrorNotice text={writeError.value} />

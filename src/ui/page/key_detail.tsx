@@ -7,7 +7,7 @@ import { DeleteConfirmation, DeletedVersion } from "./key_deletion.tsx";
 import { KeyForm } from "./key_form.tsx";
 import { KeyHistory, timeOf } from "./key_history.tsx";
 import { history, isConditional, isValueShown, loadHistory, mode, readError, writeError } from "./key_selection.ts";
-import { leaseExpiries, rows } from "./key_state.ts";
+import { leaseExpiries, mayWrite, rows } from "./key_state.ts";
 import { pastTime, selectedKey } from "./location.ts";
 import type { Version } from "./shapes.ts";
 import { duration, integer } from "./texts.ts";
@@ -124,7 +124,9 @@ function CurrentVersion({
   return (
     <>
       <Details version={chosenVersion ?? version} />
-      {chosenVersion === null ? (
+      {!mayWrite(name) ? (
+        <p class="dim small">You can only read this key.</p>
+      ) : chosenVersion === null ? (
         <div class="row">
           <button type="button" disabled={!hasLeader} onClick={start("edit")}>
             Edit

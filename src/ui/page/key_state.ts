@@ -2,7 +2,7 @@
 import { effect, signal } from "@preact/signals";
 import type { Json } from "../../api/types.ts";
 import * as api from "./api.ts";
-import { prefixEnd, type Bytes, systemPrefix } from "./bytes.ts";
+import { prefixEnd, type Bytes, systemPrefix, toUint8Array } from "./bytes.ts";
 import { counterAt } from "./key_counts.ts";
 import {
   completed,
@@ -18,6 +18,7 @@ import { countingOnly, limitedTo, readableRanges } from "./key_ranges.ts";
 import type { KeyItem, Permission } from "./shapes.ts";
 import { pastTime, selectedPrefix, space } from "./location.ts";
 import { countReads } from "./own_reads.ts";
+import { rightsOf } from "./permissions.ts";
 import { isBusy, latest } from "./state.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
 
@@ -194,6 +195,11 @@ async function currentPermissions(): Promise<readonly Permission[] | null> {
   permissionsAt = performance.now();
   if (response.ok) permissions.value = response.value;
   return permissions.peek();
+}
+
+/** Whether the known permissions allow writing `key`. */
+export function mayWrite(key: Bytes): boolean {
+  return permissions.value === null || rightsOf(permissions.value, space.value).mayWriteKey(toUint8Array(key));
 }
 
 /** Whether it is worth asking for all keys that begin with `prefix`. */
