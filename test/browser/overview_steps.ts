@@ -67,3 +67,8 @@ export async function overviewNamesHosts(page: Page, demo: LocalDemo): Promise<v
     .and(page.locator(":focus"))
     .waitFor();
 }
+
+/** The cluster has the default name. */
+export async function headerNamesProaOnce(page: Page): Promise<void> {
+  expect(await page.locator(".top").innerText()).toMatch(/^proa\s+version \d/);
+}

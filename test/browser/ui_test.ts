@@ -7,7 +7,12 @@ import { browserIsMissing, expectAccessible, expectPresentable, withPage } from 
 import { button, focusFollowsForms, openView, showValue } from "./controls.ts";
 import { keysAreEdited, largeFolderIsCounted, valuesAreHidden } from "./keys_steps.ts";
 import { longNumbersFit } from "./long_numbers.ts";
-import { idleClusterShowsNoLoad, overviewNamesHosts, viewsHaveAddresses } from "./overview_steps.ts";
+import {
+  idleClusterShowsNoLoad,
+  headerNamesProaOnce,
+  overviewNamesHosts,
+  viewsHaveAddresses,
+} from "./overview_steps.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { until } from "../helpers/until.ts";
@@ -59,6 +64,7 @@ test.skipIf(browserIsMissing !== null)(
       await page.getByRole("heading", { name: "Healthy" }).waitFor();
       const findings = page.getByRole("region", { name: "Findings" });
       await findings.getByText("The cluster is healthy").waitFor();
+      await headerNamesProaOnce(page);
       await findings.locator('[data-check="join_tokens"]', { hasText: "proa token revoke" }).waitFor();
       await findings.locator('[data-check="backups"]', { hasText: "No backups are scheduled" }).waitFor();
       for (const part of ["cache", "segments"]) await page.getByText(`${part} 100 KiB`).waitFor();

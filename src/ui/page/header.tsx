@@ -32,7 +32,9 @@ export function Header({ cluster, title }: { readonly cluster: ClusterView; read
     <header class={level}>
       <div class="top">
         <b>{name}</b>
-        <span>proa {version}</span>
+        <span>
+          {name === "proa" ? "version" : "proa"} {version}
+        </span>
         <SpaceSelector />
         <span class="grow" />
         <label class="switch" title="/ finds a key. In the Raft view, 1 to 9 select a node and P pauses.">
