@@ -72,3 +72,8 @@ export async function overviewNamesHosts(page: Page, demo: LocalDemo): Promise<v
 export async function headerNamesProaOnce(page: Page): Promise<void> {
   expect(await page.locator(".top").innerText()).toMatch(/^proa\s+version \d/);
 }
+
+export async function diskBarMatchesLabel(page: Page): Promise<void> {
+  const disk = page.locator('[data-host="1"] [data-label="disk"]', { has: page.locator(".gauge") });
+  expect(await disk.innerText()).toMatch(/^[\d.]+ \w+ used of [\d.]+ \w+\s+[\d.]+ \w+ free/);
+}

@@ -9,6 +9,7 @@ import { keysAreEdited, largeFolderIsCounted, valuesAreHidden } from "./keys_ste
 import { longNumbersFit } from "./long_numbers.ts";
 import {
   idleClusterShowsNoLoad,
+  diskBarMatchesLabel,
   headerNamesProaOnce,
   overviewNamesHosts,
   viewsHaveAddresses,
@@ -65,6 +66,7 @@ test.skipIf(browserIsMissing !== null)(
       const findings = page.getByRole("region", { name: "Findings" });
       await findings.getByText("The cluster is healthy").waitFor();
       await headerNamesProaOnce(page);
+      await diskBarMatchesLabel(page);
       await findings.locator('[data-check="join_tokens"]', { hasText: "proa token revoke" }).waitFor();
       await findings.locator('[data-check="backups"]', { hasText: "No backups are scheduled" }).waitFor();
       for (const part of ["cache", "segments"]) await page.getByText(`${part} 100 KiB`).waitFor();

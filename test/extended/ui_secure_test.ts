@@ -77,7 +77,7 @@ async function opensWithoutTicketInArguments(page: Page, host: LocalHost, url: s
 
 async function showsHostsAndLocks(page: Page, host: LocalHost): Promise<void> {
   expect(await page.locator("main > *").first().getAttribute("id")).toBe("hosts");
-  await page.locator('[data-host="1"]', { hasText: /free of .*MiB of .*expires in 365 days/ }).waitFor();
+  await page.locator('[data-host="1"]', { hasText: /used of .*MiB of .*expires in 365 days/ }).waitFor();
   await page.getByText("Certificate of root").waitFor();
   await page.getByText("Last backup").waitFor();
   await page.locator('[data-check="backups"]', { hasText: "are not encrypted" }).waitFor();
@@ -95,7 +95,7 @@ async function repeatsIncompleteExamination(page: Page): Promise<void> {
   await page.getByText("Signed in as root").waitFor();
   let polls = 0;
   page.on("request", (request) => (polls += Number(request.url().endsWith("/v1/nodes"))));
-  await page.locator('[data-host="1"]', { hasText: "free of" }).waitFor();
+  await page.locator('[data-host="1"]', { hasText: "used of" }).waitFor();
   expect(polls).toBeLessThan(25);
 }
 

@@ -131,11 +131,12 @@ function Resources(props: { readonly node: NodeView; readonly machine: MachineRe
           missing("not reported")
         ) : (
           <Gauge
-            text={`${sizeText(disk.available_bytes)} free`}
+            text={`${sizeText(disk.size_bytes - disk.available_bytes)} used`}
             total={disk.size_bytes}
             used={disk.size_bytes - disk.available_bytes}
           />
         )}
+        {disk !== null && <p class="small dim">{sizeText(disk.available_bytes)} free</p>}
         {part("segments", status?.storage?.segment_bytes)}
       </td>
       <td data-label="memory" class={classOf("memory")}>
