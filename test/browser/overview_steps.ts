@@ -77,3 +77,10 @@ export async function diskBarMatchesLabel(page: Page): Promise<void> {
   const disk = page.locator('[data-host="1"] [data-label="disk"]', { has: page.locator(".gauge") });
   expect(await disk.innerText()).toMatch(/^[\d.]+ \w+ used of [\d.]+ \w+\s+[\d.]+ \w+ free/);
 }
+
+/** Needs the Raft view. */
+export async function timelineTitleFits(page: Page): Promise<void> {
+  await page.setViewportSize({ width: 1366, height: 768 });
+  const title = page.getByRole("heading", { name: "What happened" });
+  expect(await title.evaluate(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)).toBe(0);
+}

@@ -9,6 +9,7 @@ import { keysAreEdited, largeFolderIsCounted, valuesAreHidden } from "./keys_ste
 import { longNumbersFit } from "./long_numbers.ts";
 import {
   idleClusterShowsNoLoad,
+  timelineTitleFits,
   diskBarMatchesLabel,
   headerNamesProaOnce,
   overviewNamesHosts,
@@ -84,6 +85,7 @@ test.skipIf(browserIsMissing !== null)(
         .getByRole("log")
         .getByText(`${hostname()}: is elected leader of term 1 with 1 of 1 votes (${hostname()})`)
         .waitFor();
+      await timelineTitleFits(page);
       await openView(page, "Keys");
       await page.locator('[data-key="large"]').click();
       await page.locator(".history li", { hasText: "created by root" }).waitFor();
