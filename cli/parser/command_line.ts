@@ -230,7 +230,7 @@ function invocationOfExit(exit: ParserExit, argv: readonly string[], checks: Lin
   const { code, path, parser } = exit;
   if (code === "commander.helpDisplayed") return { kind: "help", path };
   if (code === "commander.help") return { kind: "missingVerb", path };
-  const { kind, text, word = "", similar = [], switchName } = mistakeOf(exit, argv);
+  const { kind, text, word = "", similar = [], switchName, mayBeValue } = mistakeOf(exit, argv);
   if (switchName !== undefined) throw syntaxError(text, `${switchName} takes no value; see ${helpCommand(path)}`);
   const typed = [...path, ...parser.args.filter((argument) => !argument.startsWith("-"))];
   const advice = kind === "command" ? adviceFor(typed) : null;
@@ -242,6 +242,11 @@ function invocationOfExit(exit: ParserExit, argv: readonly string[], checks: Lin
   if (equivalent !== null) throw syntaxError(text, equivalent);
   const corrections = correctionsOf(word, similar, kind === "command" && path.length === 0);
   const [meant] = corrections;
+  if (meant === undefined && mayBeValue === true)
+    throw syntaxError(
+      "unknown option in place of the value",
+      "if the value begins with a dash, write all options first, and then: proa kv put KEY -- VALUE",
+    );
   if (meant === undefined) throw syntaxError(text, `see ${helpCommand(path)}`);
   const isUnique = corrections.length === 1;
   const corrected = isUnique ? correctedCommand(argv, { typed: word, meant }, checks) : null;
@@ -257,10 +262,12 @@ interface Mistake {
   readonly similar?: readonly string[];
   /** Set if the word is a switch with a value, such as `--json=1`. */
   readonly switchName?: string | undefined;
+  /** Whether the unknown option stands where `kv put` expects its value, which may be a secret. */
+  readonly mayBeValue?: boolean;
 }
 
 /** Describes what commander rejected, from its code and from the words that the rejecting parser received. */
-function mistakeOf({ code, parser }: ParserExit, argv: readonly string[]): Mistake {
+function mistakeOf({ code, path, parser }: ParserExit, argv: readonly string[]): Mistake {
   const { args, commands, registeredArguments: expected, options, parent } = parser;
   if (code === "commander.missingArgument")
     return { kind: "other", text: `missing required argument '${expected[args.length]?.name()}'` };
@@ -271,7 +278,8 @@ function mistakeOf({ code, parser }: ParserExit, argv: readonly string[]): Mista
     return { kind: "other", text: `option '${flags}' argument missing` };
   }
   if (code === "commander.unknownOption") {
-    const [word = ""] = parser.parseOptions(args).unknown;
+    const { operands, unknown } = parser.parseOptions(args);
+    const [word = ""] = unknown;
     const known = [parser, parent, parent?.parent].flatMap((each) => each?.options ?? []);
     const names = word.startsWith("--") ? ["help", ...known.map((option) => option.name())] : [];
     const similar = similarWords(word.slice(2), names).map((name) => `--${name}`);
@@ -282,6 +290,7 @@ function mistakeOf({ code, parser }: ParserExit, argv: readonly string[]): Mista
       word,
       similar,
       switchName,
+      mayBeValue: path.join(" ") === "kv put" && operands.length === 1 && unknown.length === 1,
     };
   }
   const word = args[expected.length] ?? "";

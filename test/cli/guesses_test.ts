@@ -58,3 +58,18 @@ test("a user who lists more than the permissions cover is shown the readable pre
     expect(await hintOf()).toStartWith("hint: this user may read a part of these keys: proa kv ls app/ ");
     for (const prefix of ["aa/", "b/"]) expect(await hintOf(prefix)).toStartWith("hint: root can grant");
   }));
+
+test("a value that begins with a dash is not printed, and -- is suggested", async () => {
+  const errorOf = async (line: string) => {
+    const { status, stderr } = await proa(splitWords(line));
+    expect(status).toBe(2);
+    return stderr;
+  };
+  for (const line of ["put k -Xy7pass", "kv put k --Xy7pass", "put k -Xy7pass --ttl 5s", "put k '-----Xy7 pass'"]) {
+    const error = await errorOf(line);
+    expect(error).toContain("proa kv put KEY -- VALUE");
+    expect(error).not.toMatch(/Xy7|pass/);
+  }
+  for (const line of ["put k v -X", "put k -X v", "put -X"]) expect(await errorOf(line)).toContain("option '-X'");
+  expect(await errorOf("put k --jsn")).toContain("did you mean --json?");
+});
