@@ -73,3 +73,12 @@ test("a value that begins with a dash is not printed, and -- is suggested", asyn
   for (const line of ["put k v -X", "put k -X v", "put -X"]) expect(await errorOf(line)).toContain("option '-X'");
   expect(await errorOf("put k --jsn")).toContain("did you mean --json?");
 });
+
+test("lock acquire NAME is explained, and suggests no grant for a lock named acquire", () =>
+  withSingleNode(async (node) => {
+    await enableUsers(node);
+    const env = { PROA_ENDPOINTS: node.url, PROA_USER: "reader", PROA_PASSWORD: passwords.reader };
+    const { status, stderr } = await executable(["lock", "acquire", "deploy"], { env });
+    expect([status, stderr.split("\n")[1]]).toEqual([8, expect.stringContaining("proa lock NAME -- PROGRAM")]);
+    expect(stderr).not.toContain("grant");
+  }));

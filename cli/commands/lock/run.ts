@@ -27,6 +27,9 @@ interface LockCall extends Pick<RequestOf<"lock">, "name" | "cmd" | "noWait"> {
 /** The status of a failed precondition. */
 const heldExitCode = 6;
 
+const noSubcommandHint =
+  "proa lock has no subcommands, and took acquire for the name of the lock; to hold a lock: proa lock NAME -- PROGRAM";
+
 /** Ends the process as the program has ended. */
 export async function runLocked(request: RequestOf<"lock">, context: Context): Promise<void> {
   const { name, cmd, ttl: ttlMs, holders, noWait, oncePer, conflictExitCode } = request;
@@ -63,7 +66,8 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
     const isStillHeld = error instanceof ProaError && error.code === "WAIT_TIMEOUT";
     if (isStillHeld && conflictExitCode !== undefined) process.exit(conflictExitCode);
     const isDenied = error instanceof ProaError && error.code === "FORBIDDEN";
-    throw isDenied ? error.with({ hint: error.hintParts.map(grantingWrite) }) : error;
+    if (!isDenied) throw error;
+    throw error.with({ hint: name === "acquire" ? noSubcommandHint : error.hintParts.map(grantingWrite) });
   }
 }
 
