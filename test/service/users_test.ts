@@ -28,6 +28,9 @@ describe("a cluster with users", () => {
         expect((await ask(`PUT ${key("b")}`, "writer", "1")).status).toBe(403);
         expect((await ask(`GET /v1/kv?prefix=app/`, "reader")).status).toBe(200);
         expect((await ask(`GET /v1/kv`, "reader")).status).toBe(403);
+        expect(errorIn((await ask(`GET /v1/kv?prefix=b/`, "reader")).answer).message).toBe(
+          "Cannot read the keys that begin with b/: user reader lacks permission to read them",
+        );
         expect((await ask(`GET /v1/kv`, "root")).status).toBe(200);
         expect((await ask(`GET /v1/users`, "writer")).status).toBe(403);
       }

@@ -79,16 +79,26 @@ export function forbidden(user: string, missing: MissingPermission, denial: Deni
     });
   }
   const subject = missing.kind === "key" ? displayKey(missing.key) : formatRange(missing.range);
+  const pronoun = missing.kind === "key" || isSingleKey(missing.range) ? "it" : "them";
   return new ProaError(
     "FORBIDDEN",
-    `Cannot ${missing.access} ${subject}: user ${user} lacks permission to ${missing.access} it`,
+    `Cannot ${missing.access} ${subject}: user ${user} lacks permission to ${missing.access} ${pronoun}`,
     keyDenial(user, missing, denial),
   );
 }
 
-function formatRange({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | null }): string {
+interface Bounds {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array | null;
+}
+
+function isSingleKey({ start, end }: Bounds): boolean {
+  return end !== null && Buffer.compare(successor(start), end) === 0;
+}
+
+function formatRange({ start, end }: Bounds): string {
   if (start.length === 0 && (end === null || end.length === 0)) return "all keys";
-  if (end !== null && Buffer.compare(successor(start), end) === 0) return displayKey(start);
+  if (isSingleKey({ start, end })) return displayKey(start);
   const last = prefixEnd(start);
   if (last !== null && end !== null && Buffer.compare(last, end) === 0)
     return `the keys that begin with ${displayKey(start)}`;
