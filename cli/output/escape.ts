@@ -1,10 +1,11 @@
 /** Formats bytes as one readable line: printable UTF-8 unchanged, other bytes as `\xNN`, a backslash as `\\`. */
+import { escapeOutsideEmoji } from "../../src/lib/emoji.ts";
 import { utf8Text, escapeInvisible, hasInvisible } from "../../src/lib/key_text.ts";
 
 /** Escapes `bytes` reversibly; `printf '%b'` restores them. */
 export function escapeBytes(bytes: Uint8Array): string {
   const text = utf8Text(bytes);
-  if (text !== null) return escapeText(text);
+  if (text !== null) return escapeInvisible(text.replaceAll("\\", "\\\\"), hexOfCharacter);
   const escaped = Buffer.allocUnsafe(4 * bytes.length);
   let length = 0;
   for (const byte of bytes) {
@@ -35,9 +36,9 @@ export function unescapeText(text: string): Uint8Array<ArrayBuffer> | null {
 
 const utf8 = new TextEncoder();
 
-/** Escapes backslashes, and the characters that a terminal would interpret or hide. */
+/** Escapes backslashes, and the characters that a terminal would interpret or hide. An emoji keeps its joiners. */
 export function escapeText(text: string): string {
-  return escapeInvisible(text.replaceAll("\\", "\\\\"), (character) => [...utf8.encode(character)].map(hex).join(""));
+  return escapeOutsideEmoji(text.replaceAll("\\", "\\\\"), hexOfCharacter);
 }
 
 /** Like {@link escapeText}, but keeps a name such as `CORP\ada`, which cannot be taken for an escaped name. */
@@ -51,6 +52,10 @@ const controls = /[^\P{Cc}\t\n]|[\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
 /** Escapes only the control characters, as `\xNN`. Unlike {@link escapeText}, it keeps lines and is not reversible. */
 export function escapeControls(text: string): string {
   return text.replace(controls, escapeText);
+}
+
+function hexOfCharacter(character: string): string {
+  return [...utf8.encode(character)].map(hex).join("");
 }
 
 function hex(byte: number): string {

@@ -50,6 +50,9 @@ test("a diff describes binary, empty, equal and very large values, and escapes c
   expect(valueDiff(side(Uint8Array.of(0xff)), side("")).lines).toEqual(["-(binary, 1 B)", "+(empty)"]);
   expect(valueDiff(side("a"), side("a")).lines).toEqual(["@ same value"]);
   expect(valueDiff(null, side("a\x1b\tb\r\n")).lines).toEqual(["+a\\x1B\tb\\r"]);
+  expect(valueDiff(null, side("👩\u200d💻 a\u200db 😀\u200d😀")).lines).toEqual([
+    "+👩\u200d💻 a\\xE2\\x80\\x8Db 😀\\xE2\\x80\\x8D😀",
+  ]);
   expect(valueDiff(side("\n".repeat(7 << 20)), null)).toEqual({
     lines: ["-(too large to compare, 7 MiB)"],
     isShortened: true,

@@ -2,6 +2,7 @@
  * Pure helpers for byte strings. A key is a string with one character per byte, so order and prefixes match its bytes.
  */
 import type { KeyItem, Version } from "./shapes.ts";
+import { escapeOutsideEmoji } from "../../lib/emoji.ts";
 import { utf8Text, escapeInvisible } from "../../lib/key_text.ts";
 
 export type Bytes = string;
@@ -48,14 +49,18 @@ const namedEscapes: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r
 
 /** Formats a value for one line. Invisible characters and invalid UTF-8 are escaped, as in `\x1F`. */
 export function displayValue(bytes: Bytes): string {
+  return escaped(bytes, escapeOutsideEmoji);
+}
+
+function escaped(bytes: Bytes, escape = escapeInvisible): string {
   const text = utf8Text(toUint8Array(bytes));
-  return text === null ? asAscii(bytes) : escapeInvisible(text, (character) => asAscii(bytesOfText(character)));
+  return text === null ? asAscii(bytes) : escape(text, (character) => asAscii(bytesOfText(character)));
 }
 
 /** Formats a key. If the result has an escape, or text that looks like one, the key's backslashes are doubled. */
 export function displayText(bytes: Bytes): string {
-  const text = displayValue(bytes);
-  return /\\[nrtx]/.test(text) ? displayValue(bytes.replaceAll("\\", "\\\\")) : text;
+  const text = escaped(bytes);
+  return /\\[nrtx]/.test(text) ? escaped(bytes.replaceAll("\\", "\\\\")) : text;
 }
 
 /** {@link displayText} for the name of a user, a role or a lock. */
