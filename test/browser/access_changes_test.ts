@@ -5,6 +5,7 @@ import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { browserIsMissing, expectPresentable, type Page, withPage } from "./browser.ts";
 import { confirmsInvalidJson, formatsJsonOnRequest, omitsPrefixFromRows, listsLocksLast } from "./key_view_steps.ts";
+import { searchesKeys } from "./search_steps.ts";
 import { clientOf, textsOf, visit, withUi } from "./signed_in.ts";
 
 test.skipIf(browserIsMissing !== null)(
@@ -28,6 +29,8 @@ test.skipIf(browserIsMissing !== null)(
         await formatsJsonOnRequest(page, root);
         await omitsPrefixFromRows(page, root);
         await listsLocksLast(page, root);
+        await host.ok("proa space create shop");
+        await searchesKeys(page, root, host);
       });
       await namesItsTarget(page, root, host);
     });
@@ -203,7 +206,7 @@ async function filtersChanges(page: Page, root: Client, host: LocalHost): Promis
 
 /** The current context selects another space, and has no credentials. */
 async function namesItsTarget(page: Page, root: Client, host: LocalHost): Promise<void> {
-  await host.ok("proa space create shop && proa context export | proa context import - --name shown");
+  await host.ok("proa context export | proa context import - --name shown");
   await host.ok(`proa context add other --use -e ${host.service} --space shop`);
   await root.put("target", "old");
   const { revision } = await root.put("target", "new");

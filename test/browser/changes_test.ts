@@ -9,6 +9,7 @@ import { until } from "../helpers/until.ts";
 import { browserIsMissing, expectPresentable, type Page, withPage } from "./browser.ts";
 import { offersNoForbiddenEdit } from "./key_view_steps.ts";
 import { confirm, revertButton } from "./reverts.ts";
+import { searchesReadableKeys } from "./search_steps.ts";
 import { clientOf, textsOf, visit, withUi } from "./signed_in.ts";
 
 test.skipIf(browserIsMissing !== null)(
@@ -25,7 +26,7 @@ test.skipIf(browserIsMissing !== null)(
     ];
     await root.admin.addRole({ name: "team", rights });
     await root.admin.addUser({ name: "user0", password: "pw", roles: ["team"] });
-    await root.put("/proa/lock/job/1", "1");
+    for (const key of ["/proa/lock/job/1", "secret/a"]) await root.put(key, "1");
     const { revision } = await root.put("shared/a", "1");
     await withPage("about:blank", (page) =>
       withUi(page, host, { query: "?view=changes", flags: "--user user0" }, () => limitsUser(page, revision)),
@@ -42,6 +43,7 @@ async function limitsUser(page: Page, revision: number): Promise<void> {
   await page.getByText("You cannot revert this revision: you may not write shared/a.").waitFor();
   expect(await page.getByRole("button", { name: "Revert 1 key" }).count()).toBe(0);
   await offersNoForbiddenEdit(page);
+  await searchesReadableKeys(page);
   await visit(page, "?view=changes&space=other");
   await page.getByText("Your roles let you read no key there.").waitFor();
   await visit(page, "?view=access&key=shared/a");

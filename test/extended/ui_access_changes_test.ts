@@ -113,6 +113,8 @@ test.skipIf(reason !== null)(
         await visit(page, "?view=access");
         await page.locator('[data-user="root"]').waitFor();
         await page.getByRole("region", { name: "Certificates" }).getByText("version cannot list them").waitFor();
+        await visit(page, "?view=keys&search=a");
+        await page.getByText("A search needs a node newer than version 0.5.0.").waitFor();
       }),
     );
   }),

@@ -12,6 +12,7 @@ test("a URL preserves every byte of a key", () => {
     key,
     at: "2026-03-01T14:30:00+01:00",
     prefix: key,
+    search: key,
     author: "é&",
   } as const;
   expect(placeOf(new URL(`http://host/${queryOf(place)}`).search)).toEqual(place);

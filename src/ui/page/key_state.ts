@@ -2,7 +2,7 @@
 import { effect, signal } from "@preact/signals";
 import type { Json } from "../../api/types.ts";
 import * as api from "./api.ts";
-import { prefixEnd, type Bytes, systemPrefix, toUint8Array } from "./bytes.ts";
+import { prefixEnd, type Bytes, keyOf, systemPrefix, toUint8Array } from "./bytes.ts";
 import { counterAt } from "./key_counts.ts";
 import {
   completed,
@@ -15,8 +15,9 @@ import {
   tallyOf,
 } from "./key_levels.ts";
 import { countingOnly, limitedTo, readableRanges } from "./key_ranges.ts";
+import { KeySearch, searchErrorText } from "./key_search.ts";
 import type { KeyItem, Permission } from "./shapes.ts";
-import { pastTime, selectedPrefix, space } from "./location.ts";
+import { pastTime, searchText, selectedPrefix, space } from "./location.ts";
 import { countReads } from "./own_reads.ts";
 import { rightsOf } from "./permissions.ts";
 import { isBusy, latest } from "./state.ts";
@@ -85,7 +86,7 @@ export function resetKeys(): void {
   generation++;
   newestRefresh++;
   for (const known of [toggled, entryLimits, changes]) known.clear();
-  revisionAtStart = null;
+  revisionAtStart = search = null;
   permissions.value = null;
   permissionsAt = leasesAt = -Infinity;
   rows.value = [];
@@ -99,11 +100,16 @@ function keyCount(): number {
   return Math.max(0, ...(latest.value?.nodes.map(({ status }) => status?.key_count ?? 0) ?? []));
 }
 
+/** The highest revision that any node reports for the space. */
+function newestRevision(): number {
+  return Math.max(0, ...(latest.value?.nodes.map(({ status }) => status?.revision ?? 0) ?? []));
+}
+
 /** Refreshes the listing when the store changes. The longer a refresh takes, the less often it runs. */
 export function watchKeys(): () => void {
   let dueAt = 0;
   return effect(() => {
-    const revision = Math.max(0, ...(latest.value?.nodes.map(({ status }) => status?.revision ?? 0) ?? []));
+    const revision = newestRevision();
     if (latest.value === null || document.hidden) return;
     // Permissions and leases change without a new revision.
     if (
@@ -129,6 +135,8 @@ let newestRefresh = 0;
 
 export async function refresh(): Promise<void> {
   const number = ++newestRefresh;
+  if (searchText.peek() !== "") return refreshSearch();
+  search = null;
   const prefix = selectedPrefix.value;
   const at = pastTime.value;
   let revision = 0;
@@ -166,6 +174,63 @@ export async function refresh(): Promise<void> {
   } catch (error) {
     if (number === newestRefresh) listError.value = error instanceof Error ? error.message : String(error);
   }
+}
+
+/** The search that the rows show; null while they show the tree. */
+let search: KeySearch | null = null;
+
+/** `canRepeat`: the results are out of date or incomplete, and the page does not search again by itself. */
+export const searchProgress = signal<{
+  readonly step: "running" | "paused" | "done" | "failed";
+  readonly canRepeat: boolean;
+}>({ step: "running", canRepeat: false });
+
+async function refreshSearch(): Promise<void> {
+  const query = { text: searchText.peek(), prefix: selectedPrefix.peek(), at: pastTime.peek() };
+  void currentPermissions(); // the node filters the results, but the summary and the buttons need the permissions
+  if (search === null || JSON.stringify(query) !== JSON.stringify(search.query)) {
+    searchProgress.value = { step: "running", canRepeat: false };
+    await runSearch(new KeySearch(query));
+  } else if (search.isRunning) return;
+  else if (isCheap(search)) await runSearch(new KeySearch(query));
+  else showSearch(search); // new rows reload the selected key
+}
+
+/** Whether a repetition costs no more than a refresh of the tree, and can succeed. */
+function isCheap({ pageCount, next, failure }: KeySearch): boolean {
+  if (failure !== null) return pageCount === 0 && (failure.status === 0 || failure.status >= 500);
+  return pageCount === 1 && next === null && keyCount() <= singleFetchKeysMax;
+}
+
+export function repeatSearch(): void {
+  search = null;
+  void refresh();
+}
+
+export function continueSearch(): void {
+  if (search === null || search.isRunning) return;
+  void runSearch(search);
+  showSearch(search);
+}
+
+function runSearch(started: KeySearch): Promise<void> {
+  search = started;
+  return started.run(levelEntries, { isWanted: () => search === started, onPage: () => showSearch(started) });
+}
+
+function showSearch(shown: KeySearch): void {
+  const { items, revision, next, isRunning, failure, query } = shown;
+  const found = items.map((item): Row => ({ kind: "key", depth: 0, key: keyOf(item), item }));
+  const isOld = query.at === null && newestRevision() > (revision ?? Infinity);
+  if (revision !== null && query.at === null) recordChanges(found, revision);
+  rows.value = found;
+  total.value = { count: items.length, hasMore: next !== null };
+  listedRevision.value = revision;
+  listError.value = failure && searchErrorText(failure);
+  searchProgress.value = {
+    step: isRunning ? "running" : failure !== null ? "failed" : next === null ? "done" : "paused",
+    canRepeat: !isRunning && !isCheap(shown) && (isOld || failure !== null),
+  };
 }
 
 /** The queries that a node needs to find the revision of a time. */

@@ -11,8 +11,9 @@ import type { Tally } from "./key_levels.ts";
 import { resetSelection, selectKey, startPut } from "./key_selection.ts";
 import * as keys from "./key_state.ts";
 import { Link } from "./link.tsx";
-import { navigate, pastTime, selectedKey, selectedPrefix, space } from "./location.ts";
+import { navigate, pastTime, searchText, selectedKey, selectedPrefix, space } from "./location.ts";
 import { KeyText } from "./permission_text.tsx";
+import { SearchStatus } from "./search_status.tsx";
 import { PastNotice, TimeField } from "./time_field.tsx";
 import { latest, staleness, view } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
@@ -29,6 +30,9 @@ const currentSecond = computed(() => Math.floor((latest.value?.at ?? 0) / 1000))
 const windowHeight = signal(innerHeight);
 addEventListener("resize", () => (windowHeight.value = innerHeight));
 
+/** The prefix up to its last slash. The heading of the tree names it, so the rows do not. */
+const prefixFolder = computed(() => selectedPrefix.value.slice(0, selectedPrefix.value.lastIndexOf("/") + 1));
+
 const scrollOffset = signal(0);
 /** The row that arrow keys move from. */
 const activeRow = signal(0);
@@ -42,7 +46,8 @@ export function KeysPanel(): JSX.Element {
     };
   }, [space.value, pastTime.value]);
   const prefix = selectedPrefix.value;
-  useLayoutEffect(() => keys.revealKey(selectedKey.value), [space.value, pastTime.value, prefix]);
+  const search = searchText.value;
+  useLayoutEffect(() => keys.revealKey(selectedKey.value), [space.value, pastTime.value, prefix, search]);
   // In a narrow window, the detail is below the tree.
   useEffect(() => {
     if (selectedKey.value !== null) document.querySelector(".kv")?.scrollIntoView();
@@ -50,7 +55,7 @@ export function KeysPanel(): JSX.Element {
   const revision = keys.listedRevision.value;
   const isLimited = keys.permissions.value !== null;
   const isPast = pastTime.value !== null;
-  const isUnfiltered = !isPast && !isLimited && prefix === "" && selectedKey.value === null;
+  const isUnfiltered = !isPast && !isLimited && prefix === "" && search === "" && selectedKey.value === null;
   const isEmpty = revision !== null && keys.rows.value.length === 0 && isUnfiltered;
   const summary = `${tallyText(keys.total.value)} ${isLimited ? "that you may read" : `at revision ${integer(revision)}`}`;
   const error = keys.listError.value;
@@ -60,23 +65,16 @@ export function KeysPanel(): JSX.Element {
         <h2>Keys</h2>
         <span class="dim total">{revision === null ? "" : isEmpty ? "none yet" : summary}</span>
         <span class="grow" />
-        {prefix !== "" && <Link to={{ view: "changes", prefix }}>Changes of these keys</Link>}
-        <input
-          id="find"
-          type="search"
-          value={utf8Text(toUint8Array(prefix)) ?? displayText(prefix)}
-          placeholder="Find by prefix"
-          aria-label="Find keys by prefix"
-          autocomplete="off"
-          spellcheck={false}
-          onInput={(event) => navigate({ prefix: bytesOfText(event.currentTarget.value) }, { replaces: true })}
-        />
+        {prefix !== "" && search === "" && <Link to={{ view: "changes", prefix }}>Changes of these keys</Link>}
+        <FilterField id="find" field="prefix" bytes={prefix} label="Find keys by prefix" placeholder="Find by prefix" />
+        <FilterField id="search" field="search" bytes={search} label="Search keys" placeholder="Search names" />
         <TimeField />
         <button type="button" disabled={isPast} onClick={startPut}>
           Put a key
         </button>
       </div>
       <PastNotice />
+      {search !== "" && <SearchStatus />}
       {staleness.value !== null && (
         <p class="small warning inset">Keys and values may be stale: {named(staleness.value)}.</p>
       )}
@@ -95,7 +93,7 @@ export function KeysPanel(): JSX.Element {
         </div>
       ) : (
         <div class="kv">
-          <Tree key={`${space.value} ${pastTime.value} ${prefix}`} />
+          <Tree key={`${space.value} ${pastTime.value} ${prefix} ${search}`} />
           <KeyDetail hasLeader={view.value?.leader !== null} />
         </div>
       )}
@@ -103,10 +101,33 @@ export function KeysPanel(): JSX.Element {
   );
 }
 
+interface FilterProps {
+  readonly id: string;
+  readonly field: "prefix" | "search";
+  readonly bytes: Bytes;
+  readonly label: string;
+  readonly placeholder: string;
+}
+
+function FilterField({ id, field, bytes, label, placeholder }: FilterProps): JSX.Element {
+  return (
+    <input
+      id={id}
+      type="search"
+      value={utf8Text(toUint8Array(bytes)) ?? displayText(bytes)}
+      placeholder={placeholder}
+      aria-label={label}
+      autocomplete="off"
+      spellcheck={false}
+      onInput={(event) => navigate({ [field]: bytesOfText(event.currentTarget.value) }, { replaces: true })}
+    />
+  );
+}
+
 function Tree(): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const rows = keys.rows.value;
-  const folder = selectedPrefix.value.slice(0, selectedPrefix.value.lastIndexOf("/") + 1);
+  const folder = prefixFolder.value;
   const first = Math.max(0, Math.floor(scrollOffset.value / rowHeight) - overscanRows);
   const visibleRows = rows.slice(first, first + Math.ceil(windowHeight.value / rowHeight) + 2 * overscanRows);
   useEffect(() => void keys.fetchLeasesOf(visibleRows), [rows, first]);
@@ -158,7 +179,9 @@ function Tree(): JSX.Element {
         <span class="lease">Lease or change</span>
         <span class="num">Revision</span>
       </div>
-      {rows.length === 0 && keys.listedRevision.value !== null && <p class="dim small nothing">No matching keys.</p>}
+      {rows.length === 0 && keys.listedRevision.value !== null && !keys.total.value.hasMore && (
+        <p class="dim small nothing">No matching keys.</p>
+      )}
       <div
         class="rows"
         ref={box}
@@ -246,7 +269,7 @@ function RowLine({
       data-key={displayText(row.key)}
     >
       <span class="mono name" style={indent} title={displayText(row.key)}>
-        {labelOf(row.key)}
+        {(searchText.value !== "" && displayText(row.key.slice(prefixFolder.value.length))) || labelOf(row.key)}
       </span>
       <span class="lease small">{isNew ? <b>changed</b> : leaseText(row.item.lease, now)}</span>
       <span class="num revision">{integer(row.item.mod_revision)}</span>

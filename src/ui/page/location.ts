@@ -13,6 +13,7 @@ export const viewInUrl = computed(() => place.value.view);
 export const space = computed(() => place.value.space);
 export const selectedKey = computed(() => place.value.key);
 export const selectedPrefix = computed(() => place.value.prefix);
+export const searchText = computed(() => place.value.search);
 export const selectedAuthor = computed(() => place.value.author);
 
 const timeInUrl = computed(() => place.value.at);

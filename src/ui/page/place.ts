@@ -19,6 +19,8 @@ export interface Place {
   readonly at: string | null;
   /** Limits the view to the keys that begin with these bytes. */
   readonly prefix: Bytes;
+  /** Limits the Keys view to the keys whose names contain these bytes. */
+  readonly search: Bytes;
   /** Limits the changes to those of one user; null for all changes. */
   readonly author: string | null;
 }
@@ -46,6 +48,7 @@ export function placeOf(query: string): Place {
     key,
     at,
     prefix: bytesOf("prefix") ?? "",
+    search: bytesOf("search") ?? "",
     author: text("author", query.replaceAll("+", "%20")), // as in the API
   };
 }
@@ -57,13 +60,14 @@ export function changedPlace(place: Place, change: Partial<Place>): Place {
 }
 
 /** Empty, or beginning with `?`. */
-export function queryOf({ view, space, key, at, prefix, author }: Place): string {
+export function queryOf({ view, space, key, at, prefix, search, author }: Place): string {
   const values = {
     view,
     space: space === defaultSpace ? null : bytesOfText(space),
     key,
     at: at && bytesOfText(at),
     prefix: prefix === "" ? null : prefix,
+    search: search === "" ? null : search,
     author: author && bytesOfText(author),
   };
   const parameters = Object.entries(values).flatMap(([name, value]) =>
