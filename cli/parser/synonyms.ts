@@ -23,6 +23,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("pipeline", "kv batch"),
   ...mapWords("dump", "kv export"),
   ...mapWords("import load", "kv import"),
+  ...mapWords("apply sync", "kv apply"),
   ...mapWords("undo rollback", "kv revert"),
   ...mapWords("endpoint alarm", "cluster status"),
   ...mapWords("top", "cluster status … --watch"),

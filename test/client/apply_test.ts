@@ -189,7 +189,7 @@ async function loseResponse({ cluster, world, leader }: Scene, values: object, i
   const error = await failure;
   expect(error).toBeInstanceOf(UnknownOutcomeError);
   await cluster.heal();
-  return error.detail.requestId;
+  return error.requestId;
 }
 
 test("the request id of an unknown outcome reports the first result, and does not apply again", () =>

@@ -35,7 +35,7 @@ export class Reader {
   /** Types a step, and returns its output. The output must contain the shown text, and only a shown error may fail. */
   async follow({ host, line, shown }: Step): Promise<string> {
     const { status, output } = await this.type(line, host);
-    expect([line, status === 0, output]).toEqual([line, !shown.startsWith("proa: error"), expect.any(String)]);
+    expect([line, status === 0, output]).toEqual([line, !/^proa: error/m.test(shown), expect.any(String)]);
     expect(withoutTimes(output)).toContain(withoutTimes(shown));
     this.token = /PROA_JOIN_TOKEN=(\S+)/.exec(output)?.[1] ?? this.token;
     return output;
@@ -61,7 +61,7 @@ export class Reader {
 }
 
 function withoutTimes(text: string): string {
-  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:]+Z/g, "TIME");
+  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:]+(?:Z|[+-][\d:]+)/g, "TIME");
 }
 
 /** A shell in the root of the clone. It is the first process of its namespace, so that its end kills its nodes and jobs. */
@@ -78,7 +78,7 @@ class Shell {
 
   /** A command that only runs proa gets a terminal, because the page shows what a terminal shows. */
   async type(line: string): Promise<Result> {
-    const needsTerminal = /\bproa (get|kv) /.test(line) && !line.includes("kv export");
+    const needsTerminal = /\bproa (get|kv) /.test(line) && !/kv export|--json/.test(line);
     const command = needsTerminal ? `NO_COLOR=1 script -qec ${quoteWord(line)} /dev/null` : line;
     this.process.stdin.write(`{ ${command}\n} </dev/null; echo "exit status $?"\n`);
     for (let output = ""; ;) {

@@ -94,9 +94,8 @@ async function readInput(request: ApplyRequest, context: Context, spool: ValueSp
 }
 
 function withRetryHint(error: unknown): never {
-  const requestId = error instanceof ProaError ? error.detail.requestId : undefined;
-  if (!(error instanceof ProaError) || requestId === undefined) throw error;
-  throw error.with({ hint: `repeat it with --request-id ${requestId}: then it takes effect at most once` });
+  if (!(error instanceof ProaError) || error.requestId === undefined) throw error;
+  throw error.with({ hint: `repeat it with --request-id ${error.requestId}: then it takes effect at most once` });
 }
 
 /** Prints who changed what, and returns the error. */

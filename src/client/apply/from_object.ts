@@ -19,7 +19,7 @@ export interface ApplyOptions extends CallOptions {
   readonly ifRevision?: number | undefined;
   /** Accepts an object without values, which deletes every key of the prefix. */
   readonly allowEmpty?: boolean | undefined;
-  /** The `detail.requestId` of an `UnknownOutcomeError`. The call then applies at most once, and reports the result. */
+  /** The `requestId` of an `UnknownOutcomeError`. The call then applies at most once, and reports the result. */
   readonly requestId?: string | undefined;
 }
 
