@@ -32,6 +32,7 @@ import { valueMutants } from "./values.ts";
 import { waitMutants } from "./waits.ts";
 import { wholeNodeMutants } from "./whole_nodes.ts";
 import { routingMutants } from "./routing.ts";
+import { applyMutants } from "./applies.ts";
 import { memoryMutants } from "./memory.ts";
 
 export const mutants: readonly Mutant[] = [
@@ -68,4 +69,5 @@ export const mutants: readonly Mutant[] = [
   ...restartMutants,
   ...episodeMutants,
   ...memoryMutants,
+  ...applyMutants,
 ];

@@ -72,6 +72,7 @@ test.skipIf(browserIsMissing !== null)(
         await page.getByText("There are no join tokens.").waitFor();
         if (runsAllSetups) await expectPresentable(page, "access-open");
         await revertsInSpace(page, client, url);
+        await revertsApplyAtOnce(page, client);
         await skipsLeasesAndLocks(page, client);
         await marksMissedRevisions(page, client);
         await reportsCompaction(page, client);
@@ -102,6 +103,19 @@ async function revertsInSpace(page: Page, client: Client, url: string): Promise<
   await page.getByText(`--until ${revision} --space other`).waitFor();
   await confirm(page, "Revert 1 key", "The revert deleted 1 key.");
   expect([await other.get("a"), (await client.get("a"))?.text]).toEqual([null, "1"]);
+}
+
+async function revertsApplyAtOnce(page: Page, client: Client): Promise<void> {
+  const valuesOf = (value: string) => new Map(Array.from({ length: 300 }, (_, at) => [`${at}`, value.repeat(2000)]));
+  await client.apply("deployed/", valuesOf("old"));
+  const { revision } = await client.apply("deployed/", valuesOf("new"));
+  await visit(page, "?view=changes&prefix=deployed/");
+  await revertButton(page, revision).click();
+  await page.getByRole("button", { name: "Revert 300 keys" }).waitFor();
+  await client.put("deployed/7", "hotfix");
+  await confirm(page, "Revert 300 keys", "The revert restored 299 keys, skipped 1 key.");
+  const { changed, revision: last } = await client.apply("deployed/", valuesOf("old"), { dryRun: true });
+  expect([changed, last]).toEqual([["7"], revision + 2]);
 }
 
 async function skipsLeasesAndLocks(page: Page, client: Client): Promise<void> {

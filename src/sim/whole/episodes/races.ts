@@ -17,7 +17,7 @@ interface Race {
   /** The longest freeze. The oracles must not take it for a fault. */
   readonly freezeMsMax: number;
   readonly freezeShare: number;
-  readonly contend: (draw: Draws) => Promise<void>;
+  readonly contend: (draw: Draws) => Promise<unknown>;
 }
 
 type Rivals = readonly [Session, Session];
@@ -61,7 +61,7 @@ export async function raceToApply(stage: Stage): Promise<void> {
     draw.chance(0.7)
       ? callOf(draw, "apply", drawApply(draw, span, keys))
       : callOf(draw, "interference", drawInterference(draw, draw.of(keys)));
-  const contend = async ({ session }: Draws): Promise<void> => void (await makeCall(session, drawCall));
+  const contend = ({ session }: Draws) => makeCall(session, drawCall);
   for (let round = 0; round < 4; round++) await race(rivals, { calls: 2, freezeMsMax: 100, freezeShare: 0.5, contend });
 }
 

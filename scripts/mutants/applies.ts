@@ -1,0 +1,18 @@
+/** Bugs in the comparisons that make an apply atomic. */
+import { type Mutant, wholeMutant } from "./mutant.ts";
+
+const file = "src/client/apply/transaction.ts";
+
+export const applyMutants: readonly Mutant[] = [
+  wholeMutant("apply: an unchanged key is not compared", { file, find: "    compare(planned);\n", replace: "" }),
+  wholeMutant("apply: a key that was added since the plan is not noticed", {
+    file,
+    find: "modRevision: plan.revision + 1,",
+    replace: "modRevision: plan.revision + 100,",
+  }),
+  wholeMutant("apply: a delete does not outdate a plan", {
+    file: "src/client/apply/conflicts.ts",
+    find: "conflicts.push({ key, kind, ...origin });",
+    replace: 'if (kind === "put") conflicts.push({ key, kind, ...origin });',
+  }),
+];
