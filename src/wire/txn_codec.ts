@@ -317,6 +317,11 @@ export function readTxnResult(body: Uint8Array): TxnResult {
   return { succeeded: branch === 1, operations };
 }
 
+/** Whether the comparisons held, from the body of the result of a transaction. */
+export function hasSucceeded(body: Uint8Array): boolean {
+  return body[0] === 1;
+}
+
 function readOperationResult(reader: ByteReader): TxnOperationResult {
   const kind = reader.u8();
   switch (kind) {

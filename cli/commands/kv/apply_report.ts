@@ -12,7 +12,7 @@ import type { KeyFate, Plan } from "../../../src/client/apply/plan.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { revertBytesOf } from "../../../src/client/keys/revert.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
-import { keyText, largeTxnLimits } from "../../../src/wire/mod.ts";
+import { largeTxnLimits } from "../../../src/wire/mod.ts";
 
 interface Applied {
   readonly revision: number;
@@ -48,9 +48,10 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
   if (output.mode === "table" && output.quiet && !dryRun) return;
 
   const listed: object[] = [];
-  for await (const change of changesOf(applied, values)) {
-    if (output.mode === "table") out(changeText(change, { output, keysOnly: !values }));
-    else listed.push(changeJson(change, { keysOnly: !values }));
+  for await (const changes of changesOf(applied, values)) {
+    if (output.mode === "table")
+      out(changes.map((change) => changeText(change, { output, keysOnly: !values })).join(""));
+    else for (const change of changes) listed.push(changeJson(change, { keysOnly: !values }));
   }
   if (output.mode !== "table") {
     const skipped = plan.skipped.map((key) => jsonBytes("key", key));
@@ -64,14 +65,18 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
   if (dryRun && plan.changes.length > 0) output.note(`to apply this plan, replace --dry-run by --if-rev ${revision}`);
 }
 
-async function* changesOf({ plan, client }: Applied, hasValues: boolean): AsyncGenerator<Change, void, void> {
+async function* changesOf(
+  { plan, client }: Applied,
+  hasValues: boolean,
+): AsyncGenerator<readonly Change[], void, void> {
   for (let start = 0; start < plan.changes.length; start += concurrentGetsMax) {
-    const changes = plan.changes.slice(start, start + concurrentGetsMax).map(async ({ key, fate, put }) => {
-      if (fate === "added") return { key, before: null, after: put };
-      const old = hasValues ? await client.get(key, { revision: plan.revision }) : null;
-      return { key, before: { value: old?.value ?? noValue }, after: put };
-    });
-    yield* await Promise.all(changes);
+    const part = plan.changes.slice(start, start + concurrentGetsMax);
+    const old = hasValues ? await Promise.all(part.map(({ key }) => client.get(key, { revision: plan.revision }))) : [];
+    yield part.map(({ key, fate, put }, at) => ({
+      key,
+      before: fate === "added" ? null : { value: old[at]?.value ?? noValue },
+      after: put,
+    }));
   }
 }
 
@@ -89,8 +94,8 @@ function warnOfShrinking(
 function warnOfLeases({ plan, pairs, form }: Applied, context: Context): void {
   if (plan.skipped.length > 0)
     warn(`these keys have a lease, so they keep their stored value: ${shortList(plan.skipped.map(escapeBytes))}`);
-  const changed = new Set(plan.changes.map(({ key }) => keyText(key)));
-  const written = pairs.filter(({ command }) => changed.has(keyText(command.key)));
+  const puts = new Set(plan.changes.map(({ put }) => put));
+  const written = pairs.filter(({ command }) => puts.has(command));
   warnOfLockEntry(written.find((pair) => mayBeLockEntry(pair, form))?.command.key);
   warnOfLeaseIds(keysEndingInLease(written), context);
   const count = (all: readonly Pair[], part: Pair["dropped"]): number =>

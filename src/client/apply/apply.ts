@@ -15,13 +15,12 @@ import { pause } from "../../lib/sleep.ts";
 import { fingerprintOf, keyBytes, keyText, type RequestId } from "../../wire/mod.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
-import { type Txn, txnOperation, type TxnOutcome } from "../keys/txn.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { backoffMs } from "../retry.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { type Conflict, conflictsIn, type HistoryReader } from "./conflicts.ts";
 import { type Plan, planApply, type RangeReader, type WantedKeys } from "./plan.ts";
-import { type PlannedTxn, transactionOf } from "./transaction.ts";
+import { applyOperation, emptyTxn, type PlannedTxn, transactionOf, type TxnSummary } from "./transaction.ts";
 
 export interface ApplyPorts {
   readonly store: RangeReader & HistoryReader & OperationRunner;
@@ -52,12 +51,12 @@ export async function applyKeys(ports: ApplyPorts, request: ApplyRequest, limits
   let id = request.requestId;
   for (let attempt = 1; ; attempt++) {
     const next = await prepare(store, request, options);
-    const txn = next.kind === "write" ? next.txn : {};
+    const txn = next.kind === "write" ? next : emptyTxn;
     // A repeated request that has nothing to write still asks for the result of its id.
     const mustSend = !request.dryRun && (next.kind === "write" || id !== null);
     const result = mustSend ? await send(store, txn, { request, id, options }) : null;
     if (result?.succeeded !== false) {
-      if (result !== null && result.results.length > 0) return describe(store, request, next, { result, options });
+      if (result !== null && result.changed > 0) return describe(store, request, next, { result, options });
       if (next.kind === "refused") throw next.error;
       if (next.kind === "conflict") return next;
       if (result !== null && next.kind === "write") throw usedIdError();
@@ -77,7 +76,7 @@ type Prepared =
   | (ApplyOutcome & { readonly kind: "conflict" });
 
 interface Sent {
-  readonly result: TxnOutcome;
+  readonly result: TxnSummary;
   readonly options: CallOptions;
 }
 
@@ -98,12 +97,12 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
 
 async function send(
   store: OperationRunner,
-  txn: Txn,
+  txn: PlannedTxn,
   { request, id, options }: { readonly request: ApplyRequest; readonly id: RequestId | null } & Pick<Sent, "options">,
-): Promise<TxnOutcome> {
+): Promise<TxnSummary> {
   const once = { id, fingerprint: fingerprintOfRequest(request) };
   try {
-    return await store.run({ ...txnOperation(txn, { large: true, once }), operationName: "apply" }, options);
+    return await store.run(applyOperation(txn, once), options);
   } catch (error) {
     if (!(error instanceof ProaError) || !isShortTxnLimit(error)) throw error;
     const problem = "the leader runs proa 0.5.0 or older, which compares and writes at most 128 keys at once";

@@ -135,12 +135,17 @@ function putsByKey({ puts, kept = [] }: WantedKeys): Map<string, WantedPut[]> {
 
 /** `puts` is undefined for a key that is not wanted. */
 function planStored({ key, value, modRevision, lease }: KeyValue, puts: readonly WantedPut[] | undefined): PlannedKey {
-  const stored = { key, modRevision, storedBytes: value.length, put: null };
-  if (puts === undefined) return { ...stored, fate: lease === 0 ? "deleted" : "leased" };
+  const planned = (fate: KeyFate, put: WantedPut | null = null): PlannedKey => ({
+    key,
+    fate,
+    modRevision,
+    storedBytes: value.length,
+    put,
+  });
+  if (puts === undefined) return planned(lease === 0 ? "deleted" : "leased");
   const put = chosenPut(puts, modRevision);
-  if (put === null || compareBytes(put.value, value) === 0)
-    return { ...stored, fate: lease === 0 ? "unchanged" : "skipped" };
-  return { ...stored, fate: lease === 0 ? "changed" : "skipped", put };
+  if (put === null || compareBytes(put.value, value) === 0) return planned(lease === 0 ? "unchanged" : "skipped");
+  return planned(lease === 0 ? "changed" : "skipped", put);
 }
 
 /** The put that would remain if they all ran in order. After any write, the condition of a later put fails. */

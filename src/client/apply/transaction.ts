@@ -5,52 +5,102 @@
  *     no key was deleted    each key of the plan is compared by itself, because a range cannot show that a key is missing
  *     leased keys only      where the plan found leased keys, they may come and go, but every key has a lease
  */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { CorruptError } from "../../lib/errors.ts";
 import { compareBytes, successor } from "../../lib/key_order.ts";
-import { type KeyRange, largeTxnLimits } from "../../wire/mod.ts";
-import type { Txn, TxnCondition, TxnStep } from "../keys/txn.ts";
+import {
+  type Comparison,
+  encodeLargeTxn,
+  hasSucceeded,
+  type KeyRange,
+  largeTxnLimits,
+  readResult,
+  writeDelete,
+  writePut,
+} from "../../wire/mod.ts";
+import type { Operation, Repeatable } from "../operation.ts";
+import { frameBytesMax } from "../rpc/frame.ts";
 import { type Plan, type PlannedKey, tooLargeError } from "./plan.ts";
 
 export interface PlannedTxn {
-  readonly txn: Txn;
+  readonly compare: readonly Comparison[];
+  /** The encoded puts and deletes. */
+  readonly then: Uint8Array;
   /** False if the transaction has no room to compare each unchanged key, so it can miss the delete of such a key. */
   readonly isComplete: boolean;
 }
 
-/** At least the encoded size of a comparison or an operation, without its keys and its value. */
-const partBytes = 20;
+export interface TxnSummary {
+  readonly succeeded: boolean;
+  readonly revision: number;
+  /** The number of keys that it has written or deleted. */
+  readonly changed: number;
+}
+
+/** At least the encoded size of a comparison without its keys, or of the head of a transaction. */
+const overheadBytes = 20;
+const noOperations = new Uint8Array(0);
+
+/** Changes nothing, and fetches the stored result of its request id if there is one. */
+export const emptyTxn: PlannedTxn = { compare: [], then: noOperations, isComplete: true };
 
 /** Throws TOO_LARGE if the changes do not fit into one request. */
-export function transactionOf(plan: Plan): PlannedTxn {
-  const conditions: TxnCondition[] = [];
-  const then: TxnStep[] = [];
-  let bytes = 0;
-  const compare = ({ key, fate, modRevision }: PlannedKey): void => {
-    conditions.push(fate === "skipped" ? { key, lease: 0, is: ">" } : { key, modRevision });
-    bytes += partBytes + key.length;
+export function transactionOf({ revision, ranges, keys, changes }: Plan): PlannedTxn {
+  const { bytesMax, partsMax } = largeTxnLimits;
+  const compare: Comparison[] = [];
+  const then = new ByteWriter();
+  let comparedBytes = overheadBytes;
+  const add = (comparison: Comparison): void => {
+    compare.push(comparison);
+    comparedBytes += overheadBytes + comparison.key.length + (comparison.end?.length ?? 0);
   };
-  for (const { start, end, isLeased } of plan.ranges.flatMap((range) => stretchesOf(range, plan.keys))) {
-    const every = { start, ...(end && { end }) };
-    conditions.push(isLeased ? { every, lease: 0, is: ">" } : { every, modRevision: plan.revision + 1, is: "<" });
-    bytes += partBytes + start.length + (end?.length ?? 0);
+  for (const { start: key, end, isLeased } of ranges.flatMap((range) => stretchesOf(range, keys)))
+    add({ key, end, ...(isLeased ? hasLease : { target: "mod_revision", relation: "<", operand: revision + 1 }) });
+  for (const change of changes) {
+    const { key, fate, put } = change;
+    if (fate !== "added") add(comparisonOf(change));
+    if (put === null) writeDelete(then, { key, ifRevision: null });
+    else writePut(then, { key, value: put.value, ifRevision: null });
+    if (comparedBytes + then.length > bytesMax)
+      throw tooLargeError(`the changed keys and values exceed ${bytesMax / 2 ** 20} MiB`);
   }
-  for (const change of plan.changes) {
-    const [key, value] = [change.key, change.put?.value];
-    if (change.fate !== "added") compare(change);
-    then.push(value === undefined ? { delete: key } : { put: key, value });
-    bytes += partBytes + key.length + (value?.length ?? 0);
-    if (bytes > largeTxnLimits.bytesMax)
-      throw tooLargeError(`the changed keys and values exceed ${largeTxnLimits.bytesMax / 2 ** 20} MiB`);
-  }
-  if (conditions.length + then.length > largeTxnLimits.partsMax)
+  if (compare.length + changes.length > partsMax)
     throw tooLargeError("keys with a lease divide the prefix into too many parts");
-  const txn = { if: conditions, then };
-  for (const planned of plan.keys) {
+  const txn = { compare, then: then.peek() };
+  for (const planned of keys) {
     if (planned.fate !== "unchanged" && planned.fate !== "skipped") continue;
-    const hasRoom = bytes + partBytes + planned.key.length <= largeTxnLimits.bytesMax;
-    if (!hasRoom || conditions.length + then.length === largeTxnLimits.partsMax) return { txn, isComplete: false };
-    compare(planned);
+    const hasRoom = comparedBytes + overheadBytes + planned.key.length + then.length <= bytesMax;
+    if (!hasRoom || compare.length + changes.length === partsMax) return { ...txn, isComplete: false };
+    add(comparisonOf(planned));
   }
-  return { txn, isComplete: true };
+  return { ...txn, isComplete: true };
+}
+
+/** The result may be that of another transaction under the same id, so its operations are not read. */
+export function applyOperation({ compare, then }: PlannedTxn, once: Repeatable): Operation<TxnSummary> {
+  const command = encodeLargeTxn({ compare, then, else: noOperations });
+  return {
+    kind: "write",
+    consistency: "linearizable",
+    operationName: "apply",
+    bytes: Math.max(command.length, frameBytesMax),
+    hasLargeValue: true,
+    once,
+    encode: (writer) => writer.bytes(command),
+    decode(reader) {
+      const { revision, changed, body } = readResult(reader);
+      if (body === undefined) throw new CorruptError("the transaction response has no operation results");
+      return { succeeded: hasSucceeded(body), revision, changed };
+    },
+  };
+}
+
+const hasLease = { target: "lease", relation: ">", operand: 0 } as const;
+
+function comparisonOf({ key, fate, modRevision }: PlannedKey): Comparison {
+  return fate === "skipped"
+    ? { key, ...hasLease }
+    : { key, target: "mod_revision", relation: "=", operand: modRevision };
 }
 
 type Stretch = KeyRange & { readonly isLeased: boolean };

@@ -80,10 +80,7 @@ export interface TxnOutcome {
 }
 
 /** Throws a {@link NotAppliedError} if the transaction is invalid. */
-export function txnOperation(
-  txn: Txn,
-  { large = false, once }: SizeOptions & Pick<Operation<unknown>, "once"> = {},
-): Operation<TxnOutcome> {
+export function txnOperation(txn: Txn, { large = false }: SizeOptions = {}): Operation<TxnOutcome> {
   // Another list, such as etcd's `compare`, holds conditions or steps.
   checkFields(txn, txnShape, "transaction", (name, value) => Array.isArray(value) || isCondition(name, value));
   const stepsOf = (steps: readonly TxnStep[] = []): readonly Step[] => steps.map((step) => stepOf(step, large));
@@ -100,9 +97,8 @@ export function txnOperation(
     kind: "write",
     consistency: "linearizable",
     operationName: "run the transaction",
-    bytes: isLarge || once !== undefined ? Math.max(command.length, frameBytesMax) : command.length,
+    bytes: isLarge ? Math.max(command.length, frameBytesMax) : command.length,
     hasLargeValue: isLarge,
-    once,
     encode: (writer) => writer.bytes(command),
     decode: (reader) => {
       const result = readResult(reader);

@@ -4,6 +4,7 @@
  */
 import { Rights } from "../../auth/rights.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
+import { nextTurn } from "../../lib/event_loop.ts";
 import { compareBytes, nextStart, successor } from "../../lib/key_order.ts";
 import { costOf } from "../../lib/memory/mod.ts";
 import { pageSize } from "../../lib/simulation.ts";
@@ -20,7 +21,6 @@ import {
 } from "../../wire/mod.ts";
 import { type Call, confirmPolicy, query, remainingMs } from "../call.ts";
 import { pieceSizesOf } from "../limits.ts";
-import { spend } from "../slices.ts";
 import { noMemoryError } from "../work.ts";
 import type { Page, Read } from "./keys.ts";
 import { ManyGets } from "./many_gets.ts";
@@ -63,7 +63,7 @@ export async function searchKeys(call: Call, search: Read<RangeQuery>, text: Uin
     if (rest === null || found.isFull || clock.now() >= stopAt)
       return { revision: first.revision, applied: first.applied, items: found.items, next: rest?.start ?? null };
     part = rest;
-    await spend(stepKeysMax);
+    await nextTurn(clock);
   }
 }
 
