@@ -26,7 +26,11 @@ export const exceptions: readonly Exception[] = [
     file: "test/e2e/transcripts_test.ts",
     title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
     corrects: "proa cert revoke reported success for a serial number that identified no certificate.",
-    edits: [{ path: "test/e2e/other_verbs.txt", find: "cert revoke 0A", replace: "cert revoke serial=0A" }],
+    edits: [
+      { path: "test/e2e/other_verbs.txt", find: "cert revoke 0A", replace: "cert revoke serial=0A" },
+      // This hint lists the parameters of its route, so it grows with each new parameter.
+      { path: "test/e2e/routes.txt", find: 'revision, at, count"', replace: 'revision, at, count, search"' },
+    ],
   },
   {
     file: "test/long/alarms_test.ts",

@@ -107,7 +107,7 @@ test.skipIf(reason !== null)(`readers never see a state that no file had${leftOu
         const { last_index: before } = await cluster.statusOf(leader);
         const applying = apply(number, leader, number % (2 * appliesPerKill) === 2 ? ["--timeout", "1s"] : []);
         const hasEnded = { value: false };
-        applying.finally(() => (hasEnded.value = true));
+        void applying.finally(() => (hasEnded.value = true));
         while (!hasEnded.value && (await cluster.statusOf(leader)).last_index === before);
         if (number % (2 * appliesPerKill) === 2) for (const id of followers) cluster.pause(id);
         await cluster.kill(leader);
