@@ -23,7 +23,7 @@ import { type Plan, planApply, type RangeReader, type WantedKeys } from "./plan.
 import { applyOperation, emptyTxn, type PlannedTxn, transactionOf, type TxnSummary } from "./transaction.ts";
 
 export interface ApplyPorts {
-  readonly store: RangeReader & HistoryReader & OperationRunner;
+  readonly store: HistoryReader & OperationRunner;
   readonly clock: ClientClock;
 }
 

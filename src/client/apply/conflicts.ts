@@ -1,9 +1,10 @@
 /** Finds in the history who has changed the keys of a prefix since a plan was made. */
+import { ProaError } from "../../lib/errors.ts";
 import { keyText } from "../../wire/mod.ts";
-import type { CallOptions, RangeHistoryOptions, WatchSelection } from "../calls.ts";
+import type { CallOptions, RangeHistoryOptions, RangeOptions, WatchSelection } from "../calls.ts";
 import type { RangeHistoryPage } from "../keys/history.ts";
-import { NotAppliedError } from "../outcomes.ts";
-import { isManaged, type WantedKeys } from "./plan.ts";
+import { outcomeError } from "../outcomes.ts";
+import { isManaged, type RangeReader, type WantedKeys } from "./plan.ts";
 
 /** A write that a plan has not seen. */
 export interface Conflict<Key = string> {
@@ -16,7 +17,7 @@ export interface Conflict<Key = string> {
   readonly timeMs: number | null;
 }
 
-export interface HistoryReader {
+export interface HistoryReader extends RangeReader {
   history(selection: WatchSelection, options?: RangeHistoryOptions): Promise<RangeHistoryPage>;
 }
 
@@ -46,17 +47,22 @@ export async function conflictsIn(
         if (conflicts.length === conflictsMax) return conflicts;
       }
     }
-    if (page.next === null && conflicts.length === 0 && page.compactedRevision > after)
-      throw compactedError(after, page.compactedRevision);
     ({ next } = page);
   }
+  if (conflicts.length === 0 && after < until) await requireRetained(store, prefix, { ...options, revision: after });
   return conflicts;
 }
 
-function compactedError(after: number, revision: number): NotAppliedError {
-  const problem = `the history is compacted up to revision ${revision}, so changes since revision ${after} are unknown`;
-  return new NotAppliedError("COMPACTED", `Cannot apply: ${problem}`, {
-    hint: "make a new plan; the setting history_age keeps the history longer",
-    revision,
-  });
+/** A revision that can still be read has a complete history after it, and is not one that a restore has lost. */
+async function requireRetained(store: RangeReader, prefix: Uint8Array, options: RangeOptions): Promise<void> {
+  try {
+    await store.range({ prefix }, { ...options, limit: 1, keysOnly: true });
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
+    const isRestored = error.reason === "other_history";
+    const cause = isRestored ? "the cluster was restored" : "the history was compacted";
+    const message = `Cannot apply: ${cause} after the plan of revision ${options.revision}, so later changes are unknown`;
+    const hint = isRestored ? "make a new plan" : "make a new plan; the setting history_age keeps the history longer";
+    throw outcomeError(error.with({ message, hint }));
+  }
 }
