@@ -71,7 +71,9 @@ test("an object that could delete keys by mistake is rejected, and so is a value
       "two entries": () => client.apply("app/", { "a/b": "1", a: { b: "2" } }),
       "cannot hold NaN": () => client.apply("app/", { a: NaN }),
       "an object or a Map": () => client.apply("app/", ["a"]),
-      "the limit is 8192": () => client.apply("app/", cycle),
+      "does not end with a separator": () => client.apply("app", { a: "2" }),
+      "the prefix is empty": () => client.json().apply({ a: "2" }),
+      "contains itself": () => client.apply("app/", cycle),
       ifRev: () => client.apply("app/", { a: "2" }, { ifRev: 1 }),
       "requestId is malformed": () => client.apply("app/", { a: "2" }, { requestId: "x" }),
       "app/c: on: ": () => flags.apply({ b: { on: true }, c: { on: "yes" } }),
@@ -88,12 +90,12 @@ test("locks and keys with a lease stay as they are, and do not outdate a plan", 
     for (const key of ["held", "same", "worker"]) await client.put(key, "1", leased);
     await client.oncePer("job", 86_400_000, () => undefined);
     const values = { a: "1", held: "2", same: "1", "/proa/lock/x/1": "1" };
-    const plan = await client.apply("", values, { dryRun: true });
+    const plan = await client.apply("", values, { dryRun: true, allowAnyPrefix: true });
     await using _lock = await client.lock("deploy");
     await client.delete("worker");
     await client.put("worker2", "1", leased);
     const before = await stored(client, "");
-    const applied = await client.apply("", values, { ifRevision: plan.revision });
+    const applied = await client.apply("", values, { ifRevision: plan.revision, allowAnyPrefix: true });
     expect(applied).toMatchObject({ added: ["a"], changed: [], deleted: [], skipped: ["/proa/lock/x/1", "held"] });
     expect(await stored(client, "")).toEqual({ ...before, a: "1" });
     expect(await client.apply("/proa/lock/", { a: "1" })).toMatchObject({ deleted: [], skipped: ["a"] });

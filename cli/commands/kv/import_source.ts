@@ -12,6 +12,7 @@ import { escapeText } from "../../output/escape.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import type { ValueSpool } from "./value_spool.ts";
+import { lacksSeparator } from "../../../src/client/apply/plan.ts";
 import { putOperation } from "../../../src/client/keys/operations.ts";
 import type { Operation } from "../../../src/client/operation.ts";
 import { displayKey } from "../../../src/lib/key_text.ts";
@@ -70,7 +71,7 @@ export function prefixBytes(prefix: string, verb: Verb): Uint8Array {
 
 /** The parts of the message for a prefix such as `app`, which also covers `app2/a`; null if it ends with a separator. */
 export function unseparatedPrefix(prefix: string): Readonly<Record<"reason" | "example" | "hint", string>> | null {
-  if (!/[\p{L}\p{N}]$/u.test(prefix)) return null;
+  if (!lacksSeparator(prefix)) return null;
   return {
     reason: `the prefix ${escapeText(prefix)} does not end with a separator`,
     example: `${escapeText(prefix)}2/a`,

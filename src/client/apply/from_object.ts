@@ -1,4 +1,5 @@
 /** `Client.apply` and `View.apply`: turns an object into wanted keys, and the outcome into names relative to the prefix. */
+import { displayKey } from "../../lib/key_text.ts";
 import { parseRequestId, validateKeyLength } from "../../wire/mod.ts";
 import { checkedRevision, checkFields, isCondition, shapes, typeName, wrongType } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
@@ -10,7 +11,7 @@ import type { ClientClock } from "../rpc/router.ts";
 import { jsonText, ValidationError } from "../views/codec.ts";
 import { applyKeys } from "./apply.ts";
 import type { Conflict } from "./conflicts.ts";
-import type { KeyFate, WantedPut } from "./plan.ts";
+import { type KeyFate, lacksSeparator, type WantedPut } from "./plan.ts";
 
 export interface ApplyOptions extends CallOptions {
   /** Returns the differences and their revision, and writes nothing. */
@@ -19,6 +20,8 @@ export interface ApplyOptions extends CallOptions {
   readonly ifRevision?: number | undefined;
   /** Accepts an object without values, which deletes every key of the prefix. */
   readonly allowEmpty?: boolean | undefined;
+  /** Accepts the empty prefix, and a prefix such as `app` that lacks a final separator and so also covers `app2/a`. */
+  readonly allowAnyPrefix?: boolean | undefined;
   /** The `requestId` of an `UnknownOutcomeError`. The call then applies at most once, and reports the result. */
   readonly requestId?: string | undefined;
 }
@@ -54,7 +57,13 @@ export async function applyObject(
 ): Promise<ApplyResult | ApplyConflict> {
   checkFields(options, shapes.apply, "apply options", isCondition);
   if (typeof prefix !== "string") throw wrongType("prefix", "a string", prefix);
-  const { dryRun = false, allowEmpty = false } = options;
+  const { dryRun = false, allowEmpty = false, allowAnyPrefix = false } = options;
+  if (!allowAnyPrefix && (prefix === "" || lacksSeparator(prefix))) {
+    const problem = prefix === "" ? "is empty" : `${displayKey(bytesOf(prefix))} does not end with a separator`;
+    throw invalidCall(
+      `Cannot apply: the prefix ${problem}, so it covers other keys; the option allowAnyPrefix accepts that`,
+    );
+  }
   const puts = putsOf(prefix, values);
   if (puts.length === 0 && !allowEmpty)
     throw invalidCall("Cannot apply: the object has no values; the option allowEmpty deletes the whole prefix");
@@ -79,6 +88,7 @@ export async function applyObject(
   };
 }
 
+const depthMax = 100;
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** The names and values of a plain object or a `Map`; null for anything else. */
@@ -95,18 +105,19 @@ export function membersOf(value: unknown): readonly (readonly [string, unknown])
 /** Gives the keys that `kv apply` makes of the same YAML. Undefined is rejected, because it would delete a key. */
 function putsOf(prefix: string, values: object): readonly WantedPut[] {
   const puts = new Map<string, WantedPut>();
-  const visit = (name: string, value: unknown): void => {
+  const visit = (name: string, value: unknown, depth: number): void => {
     const key = bytesOf(name);
-    requireValid(validateKeyLength("apply", key.length)); // also ends a cycle
+    requireValid(validateKeyLength("apply", key.length));
+    if (depth > depthMax) throw new ValidationError(key, "the object is nested too deeply, or contains itself");
     const members = membersOf(value) ?? [];
-    for (const [part, member] of members) visit(`${name}/${part}`, member);
+    for (const [part, member] of members) visit(`${name}/${part}`, member, depth + 1);
     if (members.length > 0 || value === null) return;
     if (puts.has(name)) throw new ValidationError(key, "two entries of the object give this key");
     puts.set(name, { key, value: valueOf(key, value), ifRevision: null });
   };
   const members = membersOf(values);
   if (members === null) throw wrongType("values", "an object or a Map", values);
-  for (const [name, value] of members) visit(prefix + name, value);
+  for (const [name, value] of members) visit(prefix + name, value, 1);
   return [...puts.values()];
 }
 

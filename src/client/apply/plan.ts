@@ -97,6 +97,11 @@ export async function planApply(
   return { revision: revision ?? 0, ranges, keys, changes: keys.filter(isChange), skipped };
 }
 
+/** Whether a prefix such as `app` also covers keys such as `app2/a`. */
+export function lacksSeparator(prefix: string): boolean {
+  return /[\p{L}\p{N}]$/u.test(prefix);
+}
+
 /** Whether an apply writes or deletes such a key. */
 export function isManaged({ key, lease }: Pick<KeyValue, "key" | "lease">): boolean {
   return lease === 0 && !isLockKey(key);

@@ -41,7 +41,7 @@ export function drawApply(draw: Draws, span: KeySpan, keys: readonly string[]): 
   return {
     input: { prefix: span.start, values: [...values], options },
     async send(client, limits) {
-      const all = { ...limits, ...options, allowEmpty: true };
+      const all = { ...limits, ...options, allowEmpty: true, allowAnyPrefix: true };
       const result = await (usesView
         ? client.prefix(span.start).apply(values, all)
         : client.apply(span.start, values, all));
