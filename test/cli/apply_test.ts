@@ -125,11 +125,14 @@ test("an empty input or prefix is refused, and a prefix that shrinks is reported
     for (const [flags, input, reason] of refusals)
       expect(await proa(`proa kv apply - ${flags}`, input)).toMatch(new RegExp(`${reason}.*exit 2$`, "s"));
     expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\n")).toBe(
-      "proa: warning: the prefix has shrunk from 3 to 1 keys; if the input was incomplete, " +
+      "proa: warning: the number of keys has fallen from 3 to 1; if the input was incomplete, " +
         "undo: proa kv revert --prefix app/ --rev 2 --until 3\n",
     );
     await node.client.put("app/held", "1", { ttlMs: 600_000 });
-    expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\nheld: 2\n")).toEndWith("stored value: app/held\n");
+    expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\nheld: 2\n")).toEndWith("have a lease: app/held\n");
+    expect(await proa("proa kv apply - --prefix app/ --dry-run --exit-code", "a: 1\nheld: 2\n")).toEndWith("exit 7");
+    const conditional = await proa("proa kv apply - --prefix app/ -q", "key,value,if_rev\na,2,9\n");
+    expect(conditional).toEndWith("their if_rev does not hold: app/a\n");
     expect(await proa("proa kv apply - --prefix app/ --yes", "")).toContain("added 0, changed 0, deleted 1 rev=5\n");
   }));
 

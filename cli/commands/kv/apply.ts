@@ -52,7 +52,8 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
   const outcome = await applyKeys({ store: client, clock: systemPlatform.clock }, wanted, {}).catch(withRetryHint);
   if (outcome.kind === "conflict") throw reportConflicts(outcome, request, context);
   await reportApply({ ...outcome, client, pairs, form: input.form }, request, context);
-  const { length } = outcome.plan.changes;
+  const { changes, skipped } = outcome.plan;
+  const length = changes.length + skipped.filter(({ reason }) => reason !== "if_absent").length;
   if (request.exitCode && length > 0)
     throw new ProaError("CHECK_FAILED", `${length === 1 ? "1 key differs" : `${length} keys differ`} from the input`);
 }
@@ -119,7 +120,10 @@ function reportConflicts(
   }
   const changes = kvCommand("diff", { prefix }, ["--rev", ifRev]);
   return new ProaError("PRECONDITION_FAILED", `Cannot apply: keys have changed since the plan of revision ${ifRev}`, {
-    hint: ["nothing was written; add these changes to the input if they should stay, and plan again: ", changes],
+    hint: [
+      "nothing was written; add the changes that should stay to the input, and plan again; to see them: ",
+      changes,
+    ],
     revision,
   });
 }

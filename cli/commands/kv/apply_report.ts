@@ -43,6 +43,7 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
   const revert = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision]);
   const undo = hasWritten ? connectedText(revert, context) : undefined;
   warnOfShrinking({ before: unchanged + counts.changed + counts.deleted, ...counts }, { dryRun, undo });
+  warnOfSkipped(plan, context);
   warnOfLeases(applied, context);
   warnOfLargeUndo(plan);
   if (output.mode === "table" && output.quiet && !dryRun) return;
@@ -54,7 +55,7 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
     else for (const change of changes) listed.push(changeJson(change, { keysOnly: !values }));
   }
   if (output.mode !== "table") {
-    const skipped = plan.skipped.map((key) => jsonBytes("key", key));
+    const skipped = plan.skipped.map(({ key, reason }) => ({ ...jsonBytes("key", key), reason }));
     const result = { dry_run: dryRun, from: form, revision, ...counts, unchanged, changes: listed, skipped, undo };
     return out(jsonLine(result));
   }
@@ -88,12 +89,28 @@ function warnOfShrinking(
   const after = before + added - deleted;
   if (2 * after >= before) return;
   const advice = dryRun ? "check that the input is complete" : `if the input was incomplete, undo: ${undo}`;
-  warn(`the prefix ${dryRun ? "would shrink" : "has shrunk"} from ${before} to ${after} keys; ${advice}`);
+  warn(`the number of keys ${dryRun ? "would fall" : "has fallen"} from ${before} to ${after}; ${advice}`);
+}
+
+const skipReasons = {
+  lease: "they have a lease",
+  lock: "they belong to locks",
+  if_rev: "their if_rev does not hold",
+  if_absent: "they exist and have if_absent",
+} as const;
+
+/** A record with `if_absent` is meant to give only the first value, so it needs no warning. */
+function warnOfSkipped({ skipped }: Plan, { output }: Context): void {
+  for (const [reason, text] of Object.entries(skipReasons)) {
+    const keys = skipped.flatMap((one) => (one.reason === reason ? escapeBytes(one.key) : []));
+    const message = `these keys do not get the value of the input, because ${text}: ${shortList(keys)}`;
+    if (keys.length === 0) continue;
+    if (reason === "if_absent") output.note(message);
+    else warn(message);
+  }
 }
 
 function warnOfLeases({ plan, pairs, form }: Applied, context: Context): void {
-  if (plan.skipped.length > 0)
-    warn(`these keys have a lease, so they keep their stored value: ${shortList(plan.skipped.map(escapeBytes))}`);
   const puts = new Set(plan.changes.map(({ put }) => put));
   const written = pairs.filter(({ command }) => puts.has(command));
   warnOfLockEntry(written.find((pair) => mayBeLockEntry(pair, form))?.command.key);

@@ -81,7 +81,7 @@ export async function applyObject(
   const hasWritten = !dryRun && changes.length > 0;
   return {
     ...{ ok: true, revision, added: names("added"), changed: names("changed"), deleted: names("deleted") },
-    skipped: skipped.map(nameOf).sort(),
+    skipped: skipped.map(({ key }) => nameOf(key)).sort(),
     undo: async (limits = {}) => ({
       skipped: hasWritten ? (await undoRevision(client, { prefix, revision }, limits)).map(nameOf) : [],
     }),

@@ -44,8 +44,13 @@ export interface Plan {
   readonly keys: readonly PlannedKey[];
   /** Those of them that are added, changed or deleted. */
   readonly changes: readonly PlannedKey[];
-  /** The keys that lack their wanted value, because they have a lease or belong to a lock. */
-  readonly skipped: readonly Uint8Array[];
+  readonly skipped: readonly SkippedKey[];
+}
+
+/** A key that does not get its wanted value. `if_absent` and `if_rev` are the conditions of its put. */
+export interface SkippedKey {
+  readonly key: Uint8Array;
+  readonly reason: "lease" | "lock" | "if_absent" | "if_rev";
 }
 
 export interface RangeReader {
@@ -64,11 +69,11 @@ export async function planApply(
   const ranges = rangesOf(wanted.prefix);
   const unseen = putsByKey(wanted);
   const keys: PlannedKey[] = [];
-  const skipped: Uint8Array[] = [];
+  const skipped: SkippedKey[] = [];
   let changeCount = 0;
   const add = (planned: PlannedKey): void => {
     keys.push(planned);
-    if (planned.fate === "skipped" && planned.put !== null) skipped.push(planned.key);
+    if (planned.fate === "skipped" && planned.put !== null) skipped.push({ key: planned.key, reason: "lease" });
     if (isChange(planned) && ++changeCount > largeTxnLimits.keysMax)
       throw tooLargeError(`more than ${largeTxnLimits.keysMax} keys differ`);
   };
@@ -82,15 +87,17 @@ export async function planApply(
       revision ??= page.revision;
       for (const item of page.items) {
         const name = keyText(item.key);
-        add(planStored(item, unseen.get(name)));
+        const puts = unseen.get(name);
+        add(planStored(item, puts));
+        skipped.push(...failedCondition(puts ?? [], item));
         unseen.delete(name);
       }
     }
   }
   for (const puts of unseen.values()) {
     const put = chosenPut(puts, 0);
-    if (put === null) continue;
-    if (isLockKey(put.key)) skipped.push(put.key);
+    if (put === null) skipped.push(...failedCondition(puts, null));
+    else if (isLockKey(put.key)) skipped.push({ key: put.key, reason: "lock" });
     else add({ key: put.key, fate: "added", modRevision: 0, storedBytes: 0, put });
   }
   keys.sort((a, b) => compareBytes(a.key, b.key));
@@ -160,6 +167,14 @@ function chosenPut(puts: readonly WantedPut[], modRevision: number): WantedPut |
     puts.find(({ ifRevision }) => ifRevision === modRevision) ??
     null
   );
+}
+
+/** The key, if only the conditions of its puts keep it from getting another value. */
+function failedCondition(puts: readonly WantedPut[], stored: KeyValue | null): readonly SkippedKey[] {
+  const [put] = puts;
+  if (put === undefined || chosenPut(puts, stored?.modRevision ?? 0) !== null) return [];
+  if (stored !== null && compareBytes(put.value, stored.value) === 0) return [];
+  return [{ key: put.key, reason: put.ifRevision === 0 ? "if_absent" : "if_rev" }];
 }
 
 function isChange({ fate }: PlannedKey): boolean {
