@@ -90,6 +90,17 @@ export function badLine(line: number, reason: string, hint: Hint = "see proa hel
   });
 }
 
+/** An error that quotes a part of the input, which may be a secret. */
+export class QuotingError extends ProaError {
+  constructor(
+    { code, message, detail }: ProaError,
+    /** The same error without the quotation. */
+    readonly discreet: ProaError,
+  ) {
+    super(code, message, detail);
+  }
+}
+
 /** The first ten items, for a message. */
 export function shortList(items: readonly (string | number)[]): string {
   return items.slice(0, 10).join(", ") + (items.length > 10 ? ", …" : "");

@@ -4,7 +4,7 @@ import { formatOfFileName, isIniOrToml, isJson } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import { JsonSource } from "./json_pairs.ts";
 import { LeaseMarks } from "./lease_marks.ts";
-import { badLine, type Gap, type Pair } from "./pair.ts";
+import { badLine, type Gap, type Pair, QuotingError } from "./pair.ts";
 import {
   indexColumnCount,
   layoutOf,
@@ -141,7 +141,9 @@ function noKeyColumnError(
       ? `a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between`
       : `select the columns, as in --key-column ${quoteWord(key)} --value-column ${quoteWord(value)}`;
   const hint = [`it begins with ${JSON.stringify(shown)}; ${suggestion}; `, ...addHeaderHint];
-  return badLine(line, `the table has no column called ${withoutCredentials(keyColumn)}`, hint);
+  const reason = `the table has no column called ${withoutCredentials(keyColumn)}`;
+  const discreet = badLine(line, reason, "add a header such as key,value, or pass --key-column and --value-column");
+  return new QuotingError(badLine(line, reason, hint), discreet);
 }
 
 function unknownFormatError({ first, line }: FirstLine): ProaError {
@@ -150,7 +152,8 @@ function unknownFormatError({ first, line }: FirstLine): ProaError {
     "specify the format with --from, or the columns of a table with --key-column and --value-column; ",
     ...addHeaderHint,
   ];
-  return badLine(line, `it is not a JSON object, a table header or NAME=VALUE: ${quotable(shown)}`, hint);
+  const reason = "it is not a JSON object, a table header or NAME=VALUE";
+  return new QuotingError(badLine(line, `${reason}: ${quotable(shown)}`, hint), badLine(line, reason, hint));
 }
 
 /** Returns enough of the start of `chunks` to detect the format, and the complete input. */

@@ -1,7 +1,7 @@
 /** Reads keys and values from a CSV or TSV table, row by row. Every cell is treated as text. */
 import { pipeline, Readable } from "node:stream";
 import { CsvError, Parser, type Options } from "csv-parse";
-import { badLine, isKnownField, knownFields, pairOf, type Gap, type Pair } from "./pair.ts";
+import { badLine, QuotingError, isKnownField, knownFields, pairOf, type Gap, type Pair } from "./pair.ts";
 import { indexColumnCount, nameOf, type TableLayout } from "./table_layout.ts";
 import { quotedValue } from "../../src/lib/secrets.ts";
 
@@ -123,11 +123,9 @@ function pairOfRow(record: readonly string[], columns: readonly string[], line: 
   for (const [at, cell] of record.entries()) {
     const column = columns[at] ?? "";
     if (column === "" && cell !== "" && at >= indexColumns) {
-      throw badLine(
-        line,
-        `${quotedValue(cell)} has no column in the header`,
-        "put quotes around a field with separators in it",
-      );
+      const errorOf = (subject: string) =>
+        badLine(line, `${subject} has no column in the header`, "put quotes around a field with separators in it");
+      throw new QuotingError(errorOf(quotedValue(cell)), errorOf(`cell ${at + 1}`));
     }
     if (!isKnownField(column)) continue;
     if (cell !== "" || isContent(column, record, columns)) fields[column] = parseCell(column, cell);

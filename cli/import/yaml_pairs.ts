@@ -1,8 +1,9 @@
 /** Reads YAML. Scalars keep the text that they were written with, so `007` and `1.10` stay as they are. */
 import { isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit, type Document, type Node } from "yaml";
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
-import { badLine, shortList } from "./pair.ts";
+import { badLine, QuotingError, shortList } from "./pair.ts";
 import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
+import type { ProaError } from "../../src/lib/errors.ts";
 import { withoutCredentials } from "../../src/lib/secrets.ts";
 
 /** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. `wanted` is the value of --document. Throws USAGE. */
@@ -14,7 +15,7 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   const document = selectDocument(all.filter(hasContent), wanted, lineAt);
   if (document === undefined) return { pairs: [], nulls: [] };
   const [issue] = [...document.errors, ...document.warnings];
-  if (issue !== undefined) throw badLine(lineAt(issue.pos[0]), `invalid YAML: ${withoutCredentials(issue.message)}`);
+  if (issue !== undefined) throw invalidYaml(lineAt(issue.pos[0]), issue.message);
   const first = lineAt(document.contents?.range[0]);
   checkReferences(document, lineAt);
   keepLiterals(document, lineAt);
@@ -27,6 +28,15 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   if (records === null) return flatten(tree, { first, lineOf });
   const pairs = records.map((record) => locatedPair(record, () => lineOf(`data/${String(record["key"])}`)));
   return { pairs, nulls: [], partial: wrappedGap(object, first) };
+}
+
+const quoteHint = "put quotes around a value that begins with a character such as *, !, | or >";
+
+function invalidYaml(line: number, message: string): ProaError {
+  const error = badLine(line, `invalid YAML: ${withoutCredentials(message)}`);
+  // The parser puts the text that it quotes after a colon.
+  const [, problem] = /^(.*?\w): /s.exec(message) ?? [];
+  return problem === undefined ? error : new QuotingError(error, badLine(line, `invalid YAML: ${problem}`, quoteHint));
 }
 
 function hasContent({ contents, errors, warnings }: Document.Parsed): boolean {
@@ -75,7 +85,9 @@ function checkReferences(document: Document, lineAt: (offset?: number) => number
       const target = anchors.get(alias.source);
       if (target === undefined || ancestors.includes(target)) {
         const reason = target === undefined ? "has no anchor above it" : "is inside its own anchor";
-        throw badLine(lineAt(alias.range?.[0]), `the alias *${withoutCredentials(alias.source)} ${reason}`);
+        const line = lineAt(alias.range?.[0]);
+        const error = badLine(line, `the alias *${withoutCredentials(alias.source)} ${reason}`);
+        throw new QuotingError(error, badLine(line, `an alias ${reason}`, quoteHint));
       }
       targets.set(alias, target);
     },

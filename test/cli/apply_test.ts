@@ -136,6 +136,16 @@ test("an empty input or prefix is refused, and a prefix that shrinks is reported
     expect(await proa("proa kv apply - --prefix app/ --yes", "")).toContain("added 0, changed 0, deleted 1 rev=5\n");
   }));
 
+test("an error of the input quotes a value only with --values", () =>
+  withCommands(async ({ proa }) => {
+    const inputs = ["pw: *s3cret", "pw: !s3cret x", "pw: |s3cret", "key,value\npw,a,s3cret", "s3cret", "pw,s3cret"];
+    for (const input of inputs) {
+      const apply = `proa kv apply - --prefix app/ ${input.startsWith("pw,") ? "--from csv" : ""}`;
+      expect(await proa(`${apply} --values`, input)).toContain("s3cret");
+      expect(await proa(apply, input)).toMatch(/^(?!.*s3cret)proa: error: Cannot import line \d.*exit 2$/s);
+    }
+  }));
+
 test("an apply warns if its undo exceeds one request", () =>
   withCommands(async ({ node, proa }) => {
     for (const name of ["a", "b"]) await node.client.put(`app/${name}`, new Uint8Array(4_000_000), { large: true });

@@ -1,7 +1,7 @@
 /** Implements `proa kv apply`: checks the input, and explains why an apply has changed nothing. */
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
-import { badLine } from "../../import/pair.ts";
+import { badLine, QuotingError } from "../../import/pair.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { localTimeText } from "../../output/local_time.ts";
 import { err, jsonLine, out } from "../../output/output.ts";
@@ -35,7 +35,9 @@ const ifIntended = "add --yes if that is intended";
 export async function apply(typed: RequestOf<"kv apply">, context: Context): Promise<void> {
   const request = checked(typed);
   using spool = new ValueSpool(context.runtime);
-  const input = await readInput(request, context, spool);
+  const input = await readInput(request, context, spool).catch((error: unknown) => {
+    throw error instanceof QuotingError && !request.values ? error.discreet : error;
+  });
   using client = libraryClient(context);
   const pairs = await dropFormerEntries(client, input.pairs, input.form);
   const puts = pairs.flatMap(({ command, dropped }) => (dropped === "lock" ? [] : command));

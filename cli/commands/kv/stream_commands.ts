@@ -170,7 +170,7 @@ const apply = command({
   options: {
     prefix: { ...prefixOption("the keys to replace; it is prepended to every name of the input"), onRepeat: "reject" },
     dryRun: flag("show the plan and its revision, without writing"),
-    values: flag("also show the old and the new values, which may be secrets"),
+    values: flag("show the old and the new values, also in errors; they may be secrets"),
     exitCode: flag("with --dry-run: exit with 7 if the keys differ from the input"),
     ifRev: option("revision", integer(1), "only if no key under the prefix has changed since this plan, else exit 6"),
     from,
