@@ -210,6 +210,9 @@ test("the request id of an unknown outcome reports the first result, and does no
     await until(async () => (await client.revision()) === revision + 2);
     await client.apply("app/", { later: "3" });
     expect(await client.apply("app/", { a: "2" }, { requestId: again })).toMatchObject({ revision: revision + 2 });
+    await client.admin.compact(revision + 3);
+    const unlisted = await client.apply("app/", { a: "2" }, { requestId: again });
+    expect(unlisted).toMatchObject({ ok: true, revision: revision + 2, changed: [] });
     expect(await stored(client)).toEqual({ later: "3" });
   }));
 

@@ -4,7 +4,7 @@ import type { Context } from "../../context.ts";
 import { badLine, QuotingError } from "../../import/pair.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { localTimeText } from "../../output/local_time.ts";
-import { err, jsonLine, out } from "../../output/output.ts";
+import { err, jsonLine, out, warn } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { reportApply } from "./apply_report.ts";
@@ -53,6 +53,10 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
   };
   const outcome = await applyKeys({ store: client, clock: systemPlatform.clock }, wanted, {}).catch(withRetryHint);
   if (outcome.kind === "conflict") throw reportConflicts(outcome, request, context);
+  if (outcome.kind === "unlisted") {
+    warn("the keys were applied, but the state before that cannot be read, so the changes are not listed");
+    return context.output.confirmation({ revision: outcome.revision }, `applied rev=${outcome.revision}`);
+  }
   await reportApply({ ...outcome, client, pairs, form: input.form }, request, context);
   const { changes, skipped } = outcome.plan;
   const length = changes.length + skipped.filter(({ reason }) => reason !== "if_absent").length;

@@ -126,5 +126,5 @@ function warnOfLeases({ plan, pairs, form }: Applied, context: Context): void {
 function warnOfLargeUndo({ changes }: Plan): void {
   const bytes = changes.reduce((sum, { key, storedBytes }) => sum + revertBytesOf(key, storedBytes), 0);
   if (bytes > largeTxnLimits.bytesMax && changes.length > 1)
-    warn(`the old keys and values exceed ${largeTxnLimits.bytesMax / 2 ** 20} MiB, so an undo takes several revisions`);
+    warn("the old values do not fit into one request, so an undo takes several revisions");
 }

@@ -7,7 +7,7 @@
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { nullIfFailed, ProaError } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/key_text.ts";
 import { isShortTxnLimit } from "../../lib/released_texts.ts";
 import { mark } from "../../lib/simulation.ts";
@@ -38,6 +38,8 @@ export interface ApplyRequest extends WantedKeys {
 export type ApplyOutcome =
   /** `revision` has the changes of the plan. Without changes, and in a dry run, it is the revision of the plan. */
   | { readonly kind: "done"; readonly revision: number; readonly plan: Plan }
+  /** The keys were applied at `revision`, but the state before that revision can no longer be read. */
+  | { readonly kind: "unlisted"; readonly revision: number }
   | { readonly kind: "conflict"; readonly revision: number; readonly conflicts: readonly Conflict<Uint8Array>[] };
 
 /** One of several concurrent applies wins each round, so this many can start at once. */
@@ -105,7 +107,8 @@ async function send(
     return await store.run(applyOperation(txn, once), options);
   } catch (error) {
     if (!(error instanceof ProaError) || !isShortTxnLimit(error)) throw error;
-    const problem = "the leader runs proa 0.5.0 or older, which compares and writes at most 128 keys at once";
+    const problem =
+      "the node that received the request runs proa 0.5.0 or older, which compares and writes at most 128 keys at once";
     throw new NotAppliedError("UPGRADE_NEEDED", `Cannot apply: ${problem}`, {
       hint: "upgrade the nodes",
       cause: error,
@@ -139,11 +142,8 @@ async function describe(
   const own = prepared.kind === "write" && prepared.plan.revision < revision ? prepared : null;
   if (own !== null && (own.isComplete || own.plan.revision + 1 === revision))
     return { kind: "done", revision, plan: own.plan };
-  const plan = await planApply(store, request, { revision: revision - 1, options }).catch((error: unknown) => {
-    if (!(error instanceof ProaError)) throw error;
-    const message = `The keys were applied at revision ${revision}, but the changes cannot be listed. ${error.message}`;
-    throw outcomeError(error.with({ message, hint: "do not repeat the apply", applied: "yes", revision }));
-  });
+  const plan = await planApply(store, request, { revision: revision - 1, options }).catch(nullIfFailed);
+  if (plan === null) return { kind: "unlisted", revision };
   const planned = new Set(own?.plan.changes.map(({ key }) => keyText(key)));
   const missed = own && plan.changes.find(({ key }) => !planned.has(keyText(key)));
   if (missed === null || missed === undefined) return { kind: "done", revision, plan };

@@ -26,7 +26,10 @@ export interface ApplyOptions extends CallOptions {
   readonly requestId?: string | undefined;
 }
 
-/** What an apply has changed, or in a dry run, would change. The names are relative to the prefix, and sorted. */
+/**
+ * What an apply has changed, or in a dry run, would change. The names are relative to the prefix, and sorted. A repeat with
+ * `requestId` lists no names if the history before its revision is compacted.
+ */
 export interface ApplyResult {
   readonly ok: true;
   /** The revision of the changes. Without changes, and in a dry run, the revision that was compared. */
@@ -76,9 +79,9 @@ export async function applyObject(
   const nameOf = (key: Uint8Array): string => utf8.decode(key.subarray(start.length));
   if (outcome.kind === "conflict")
     return { ok: false, revision, conflicts: outcome.conflicts.map((write) => ({ ...write, key: nameOf(write.key) })) };
-  const { changes, skipped } = outcome.plan;
+  const { changes, skipped } = outcome.kind === "done" ? outcome.plan : { changes: [], skipped: [] };
   const names = (fate: KeyFate): string[] => changes.flatMap((one) => (one.fate === fate ? nameOf(one.key) : []));
-  const hasWritten = !dryRun && changes.length > 0;
+  const hasWritten = outcome.kind === "unlisted" || (!dryRun && changes.length > 0);
   return {
     ...{ ok: true, revision, added: names("added"), changed: names("changed"), deleted: names("deleted") },
     skipped: skipped.map(({ key }) => nameOf(key)).sort(),

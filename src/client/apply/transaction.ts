@@ -18,6 +18,7 @@ import {
   writeDelete,
   writePut,
 } from "../../wire/mod.ts";
+import { revertBytesOf } from "../keys/revert.ts";
 import type { Operation, Repeatable } from "../operation.ts";
 import { frameBytesMax } from "../rpc/frame.ts";
 import { type Plan, type PlannedKey, tooLargeError } from "./plan.ts";
@@ -56,13 +57,15 @@ export function transactionOf({ revision, ranges, keys, changes }: Plan): Planne
   };
   for (const { start: key, end, isLeased } of ranges.flatMap((range) => stretchesOf(range, keys)))
     add({ key, end, ...(isLeased ? hasLease : { target: "mod_revision", relation: "<", operand: revision + 1 }) });
+  // Each change counts as its revert would, so keys that could be added can also be changed and restored.
+  const bytes = changes.reduce((sum, { key, put }) => sum + revertBytesOf(key, put?.value.length ?? 0), comparedBytes);
+  if (bytes > bytesMax)
+    throw tooLargeError(`the changes need a request of ${bytes} bytes, and the limit is ${bytesMax / 2 ** 20} MiB`);
   for (const change of changes) {
     const { key, fate, put } = change;
     if (fate !== "added") add(comparisonOf(change));
     if (put === null) writeDelete(then, { key, ifRevision: null });
     else writePut(then, { key, value: put.value, ifRevision: null });
-    if (comparedBytes + then.length > bytesMax)
-      throw tooLargeError(`the changed keys and values exceed ${bytesMax / 2 ** 20} MiB`);
   }
   if (compare.length + changes.length > partsMax)
     throw tooLargeError("keys with a lease divide the prefix into too many parts");
