@@ -116,6 +116,15 @@ async function revertsApplyAtOnce(page: Page, client: Client): Promise<void> {
   await confirm(page, "Revert 300 keys", "The revert restored 299 keys, skipped 1 key.");
   const { changed, revision: last } = await client.apply("deployed/", valuesOf("old"), { dryRun: true });
   expect([changed, last]).toEqual([["7"], revision + 2]);
+
+  // A node of 0.5.0, or one with little memory, refuses the request.
+  await page.route(/large=true/, (route) => route.continue({ url: route.request().url().replace("large=true", "") }));
+  await visit(page, "?view=changes&prefix=deployed/");
+  await revertButton(page, last).click();
+  await page.getByRole("button", { name: "Revert 299 keys" }).click();
+  await page.getByText("It will take several revisions").waitFor();
+  expect(await client.revision()).toBe(last);
+  await confirm(page, "Revert 299 keys", "The revert restored 299 keys.");
 }
 
 async function skipsLeasesAndLocks(page: Page, client: Client): Promise<void> {

@@ -10,9 +10,8 @@ import { kvCommand } from "./hints.ts";
 import { keysEndingInLease, mayBeLockEntry, warnOfLeaseIds, warnOfLockEntry } from "./import_leases.ts";
 import type { KeyFate, Plan } from "../../../src/client/apply/plan.ts";
 import type { Client } from "../../../src/client/client.ts";
-import { revertBytesOf } from "../../../src/client/keys/revert.ts";
+import { fitsOneRevision, revertBytesOf } from "../../../src/client/keys/revert.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
-import { largeTxnLimits } from "../../../src/wire/mod.ts";
 
 interface Applied {
   readonly revision: number;
@@ -125,6 +124,6 @@ function warnOfLeases({ plan, pairs, form }: Applied, context: Context): void {
 
 function warnOfLargeUndo({ changes }: Plan): void {
   const bytes = changes.reduce((sum, { key, storedBytes }) => sum + revertBytesOf(key, storedBytes), 0);
-  if (bytes > largeTxnLimits.bytesMax && changes.length > 1)
+  if (!fitsOneRevision({ keys: changes.length, bytes }))
     warn("the old values do not fit into one request, so an undo takes several revisions");
 }

@@ -10,7 +10,7 @@ import { printChanges } from "./changes.ts";
 import { kvCommand, typedKey } from "./hints.ts";
 import { rangeFromOptions } from "./range.ts";
 import { chosenRevision } from "./revision_at.ts";
-import { confirmEveryKey, printUndo } from "./undo.ts";
+import { confirmEveryKey, isInteractive, printUndo } from "./undo.ts";
 import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import type { RequestOf } from "../index.ts";
 import type { Client } from "../../../src/client/client.ts";
@@ -71,8 +71,13 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   const counts = { restored: 0, deleted: 0, unchanged: 0 };
   const skipped: object[] = [];
   let leaseHint: readonly HintPart[] = [];
+  const changes = differences(client, selection, span, { leases: true });
+  const onTooLarge = (): void => {
+    if (isInteractive(context))
+      output.note("the revert is too large for one revision, so readers will see it in parts");
+  };
   try {
-    for await (const { key, outcome } of revert(client, differences(client, selection, span, { leases: true }))) {
+    for await (const { key, outcome } of revert(client, changes, onTooLarge)) {
       if (outcome === "restored" || outcome === "deleted" || outcome === "unchanged") counts[outcome]++;
       else {
         skipped.push({ ...jsonBytes("key", key), reason: outcome });

@@ -49,7 +49,7 @@ export function RevertPanel({ revert }: { readonly revert: Revert }): JSX.Elemen
             type="button"
             class="danger"
             disabled={staleness.value !== null}
-            onClick={() => void runRevert(revert.target, revert.outcomes)}
+            onClick={() => void runRevert(revert)}
           >
             Revert {plural([...revert.outcomes.values()].filter(writes).length, "key")}
           </button>
@@ -84,6 +84,12 @@ function Progress({ revert }: { readonly revert: Revert }): JSX.Element {
       return (
         <>
           <OutcomeList outcomes={revert.outcomes} tense="planned" />
+          {revert.isSplit && (
+            <p class="warning" role="alert">
+              This revert is too large for one request to this node. It will take several revisions, so programs will
+              see it in parts. Nothing has been changed yet.
+            </p>
+          )}
           {revert.forbiddenKey === null ? (
             revert.outcomes.values().some(writes) && (
               <p class="dim small">

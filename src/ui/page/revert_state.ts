@@ -1,6 +1,14 @@
 /** The revert of one revision: its preview, its run and its result. The decisions are those of `proa kv revert`. */
 import { signal } from "@preact/signals";
-import { type Difference, expectedOutcome, needsRevert, revert, type RevertOutcome } from "../../client/keys/revert.ts";
+import {
+  type Difference,
+  expectedOutcome,
+  fitsOneRevision,
+  needsRevert,
+  revert,
+  revertBytesOf,
+  type RevertOutcome,
+} from "../../client/keys/revert.ts";
 import * as api from "./api.ts";
 import { type Bytes, fromUint8Array } from "./bytes.ts";
 import type { Scope } from "./change_feed.ts";
@@ -15,8 +23,13 @@ export type Outcomes = ReadonlyMap<Bytes, RevertOutcome>;
 
 type Step =
   | { readonly step: "planning"; readonly keyCount: number }
-  /** `forbiddenKey` is a key that the revert would write, and that the user may not write. */
-  | { readonly step: "planned"; readonly outcomes: Outcomes; readonly forbiddenKey: Bytes | null }
+  /** `forbiddenKey` is a key that the revert would write, and that the user may not write. With `isSplit`, it takes several revisions. */
+  | {
+      readonly step: "planned";
+      readonly outcomes: Outcomes;
+      readonly forbiddenKey: Bytes | null;
+      readonly isSplit: boolean;
+    }
   | { readonly step: "running"; readonly keyCount: number }
   | { readonly step: "done"; readonly outcomes: Outcomes }
   | { readonly step: "failed"; readonly message: string; readonly hasStarted: boolean; readonly isCompacted: boolean };
@@ -37,6 +50,7 @@ export async function planRevert(target: Target): Promise<void> {
   const store = new HttpRevertStore(target.scope.space);
   const outcomes = new Map<Bytes, RevertOutcome>();
   let forbiddenKey: Bytes | null = null;
+  const size = { keys: 0, bytes: 0 };
   currentRevert.value = { target, step: "planning", keyCount: 0 };
   try {
     const permissions = api.orThrow(await api.getPermissions());
@@ -49,18 +63,28 @@ export async function planRevert(target: Target): Promise<void> {
         const hasLease = lease !== 0 && (await store.hasLease(lease));
         const outcome = expectedOutcome(change, { current: states[index] ?? null, hasLease });
         outcomes.set(fromUint8Array(change.key), outcome);
-        if (writes(outcome) && rights?.mayWriteKey(change.key) === false) forbiddenKey ??= fromUint8Array(change.key);
+        if (!writes(outcome)) continue;
+        if (rights?.mayWriteKey(change.key) === false) forbiddenKey ??= fromUint8Array(change.key);
+        size.keys++;
+        size.bytes += revertBytesOf(change.key, change.before?.value.length ?? 0);
       }
       if (!advance(target, { step: "planning", keyCount: outcomes.size })) return;
     }
-    advance(target, { step: "planned", outcomes, forbiddenKey });
+    advance(target, { step: "planned", outcomes, forbiddenKey, isSplit: !fitsOneRevision(size) });
   } catch (error) {
     advance(target, failureOf(error, false));
   }
 }
 
+/** Stops a revert that would take several revisions before it writes, if its preview has not said so. */
+const unannouncedSplit = new Error("the revert is too large for this node");
+
 /** Writes only keys that the preview has announced, and each only if it is still unchanged. */
-export async function runRevert(target: Target, planned: Outcomes): Promise<void> {
+export async function runRevert(preview: Revert & { readonly step: "planned" }): Promise<void> {
+  const { target, outcomes: planned } = preview;
+  const onTooLarge = (): void => {
+    if (!preview.isSplit) throw unannouncedSplit;
+  };
   const outcomes = new Map(planned);
   let keyCount = 0;
   let hasStarted = false;
@@ -74,13 +98,13 @@ export async function runRevert(target: Target, planned: Outcomes): Promise<void
   advance(target, { step: "running", keyCount });
   addEventListener("beforeunload", askBeforeLeaving);
   try {
-    for await (const { key, outcome } of revert(new HttpRevertStore(target.scope.space), announced())) {
+    for await (const { key, outcome } of revert(new HttpRevertStore(target.scope.space), announced(), onTooLarge)) {
       outcomes.set(fromUint8Array(key), outcome);
       keyCount++;
     }
     advance(target, { step: "done", outcomes });
   } catch (error) {
-    advance(target, failureOf(error, hasStarted));
+    advance(target, error === unannouncedSplit ? { ...preview, isSplit: true } : failureOf(error, hasStarted));
   } finally {
     removeEventListener("beforeunload", askBeforeLeaving);
   }

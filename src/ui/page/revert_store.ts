@@ -1,6 +1,7 @@
 /** The reads and writes of a revert over HTTP, all in one space. Failures throw `RequestError`. */
 import type { KeyState, RevertPut, RevertStore, RevertTxn } from "../../client/keys/revert.ts";
 import { NotAppliedError } from "../../client/outcomes.ts";
+import { utf8Text } from "../../lib/key_text.ts";
 import * as api from "./api.ts";
 import { fromUint8Array } from "./bytes.ts";
 import { largeTimeoutMs, stateOf } from "./change_reads.ts";
@@ -82,15 +83,19 @@ export class HttpRevertStore implements RevertStore {
   txn(txn: RevertTxn, { large }: { readonly large: boolean }): Promise<{ readonly succeeded: boolean }> {
     return this.queued(async () => {
       const compare = txn.if.map(({ key, modRevision }) => ({
-        key_b64: base64(key),
+        ...jsonField("key", key),
         target: "mod_revision",
-        is: "=",
         number: modRevision,
       }));
       const then = txn.then.map((step) =>
         "delete" in step
-          ? { op: "del", key_b64: base64(step.delete) }
-          : { op: "put", key_b64: base64(step.put), value_b64: base64(step.value), lease: step.lease || undefined },
+          ? { op: "del", ...jsonField("key", step.delete) }
+          : {
+              op: "put",
+              ...jsonField("key", step.put),
+              ...jsonField("value", step.value),
+              lease: step.lease || undefined,
+            },
       );
       const input = { query: { large: large || undefined }, body: { compare, then } };
       return writeResultOf(await api.call("POST /v1/txn", input, this.options), large);
@@ -122,6 +127,13 @@ function writeResultOf<T>(response: api.ApiResponse<T>, isLarge: boolean): T {
   )
     throw new NotAppliedError(code, message);
   return api.orThrow(response);
+}
+
+/** The shorter form, because the largest revert in base64 would exceed the limit of a small node. */
+function jsonField(name: "key" | "value", bytes: Uint8Array): Readonly<Record<string, string>> {
+  const text = utf8Text(bytes);
+  const isShorter = text !== null && JSON.stringify(text).length - text.length <= 2 + bytes.length / 3;
+  return isShorter ? { [name]: text } : { [`${name}_b64`]: base64(bytes) };
 }
 
 function base64(bytes: Uint8Array): string {
