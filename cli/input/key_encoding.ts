@@ -4,7 +4,7 @@ import { choice } from "../parser/values.ts";
 import { argumentBytes } from "./argument_bytes.ts";
 import { base64Decode, hexDecode, percentDecode } from "../../src/lib/key_text.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { validateBoundLength, validateKeyLength, throwIfInvalid } from "../../src/wire/limits.ts";
+import { keyBytesMax, validateBoundLength, validateKeyLength, throwIfInvalid } from "../../src/wire/limits.ts";
 
 export type KeyEncoding = "text" | "percent" | "hex" | "base64";
 
@@ -35,6 +35,16 @@ export function parseBound(input: KeyArgument): Uint8Array {
   const bound = decode(input);
   throwIfInvalid(validateBoundLength(input.verb, "start", bound.length));
   return bound;
+}
+
+/** Decodes a text to search for. Throws USAGE if no key can contain it. */
+export function parseSearch(input: KeyArgument): Uint8Array {
+  const text = decode(input);
+  if (text.length <= keyBytesMax) return text;
+  throw new ProaError(
+    "USAGE",
+    `Cannot search: the text has ${text.length} bytes, and a key has at most ${keyBytesMax}`,
+  );
 }
 
 const invalidUtf8Error = {

@@ -17,6 +17,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("mget", "kv get"),
   ...mapWords("delete rm unset unlink", "kv del"),
   ...mapWords("keys scan range", "kv ls"),
+  ...mapWords("search grep", "kv ls --search"),
   ...mapWords("psubscribe monitor follow", "kv watch"),
   ...mapWords("incrby", "kv incr"),
   ...mapWords("multi transaction", "kv txn"),
@@ -43,7 +44,11 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   "member add": "cluster add",
   "member remove": "cluster remove",
   "member promote": "cluster promote",
-  ...inGroup("kv", { ...mapWords("scan range", "ls"), ...mapWords("undo rollback", "revert") }),
+  ...inGroup("kv", {
+    ...mapWords("scan range", "ls"),
+    ...mapWords("search grep", "ls --search"),
+    ...mapWords("undo rollback", "revert"),
+  }),
   ...inGroup("cluster", { delete: "remove", join: "add" }),
   ...inGroup("leader", mapWords("set change", "transfer")),
   ...inGroup("demo", {

@@ -214,7 +214,9 @@ export class Client {
     const range = rangeToDelete(selection);
     const isEverything = Object.keys(selection).length === 0;
     const isRestriction: IsRestriction = (name, value) =>
-      isCondition(name, value) || (isEverything && ["key", "prefix", "start", "end"].includes(name));
+      isCondition(name, value) ||
+      name === "search" ||
+      (isEverything && ["key", "prefix", "start", "end"].includes(name));
     checkFields(options, shapes.call, "deleteRange options", isRestriction);
     return deleteResultOf(await this.run(deleteRangeOperation(range), options));
   }

@@ -15,8 +15,8 @@ test.skipIf(obstacle !== null)(
         const stdin = Array.from({ length: count }, (_, at) => `key${at}=1\n`).join("");
         return cluster.proa(["kv", "apply", "-", "--prefix", prefix], { stdin });
       };
-      const search = (id: number) =>
-        cluster.proa(["kv", "ls", "--search", "Y299"], { endpoints: cluster.endpoint(id) });
+      const search = (...ids: readonly number[]) =>
+        cluster.proa(["kv", "ls", "--search", "Y299"], { endpoints: ids.map((id) => cluster.endpoint(id)).join() });
       await cluster.ok("leader", "transfer", "--to", "1");
       expect((await apply("large/", 300)).stdout).toContain("added 300, changed 0, deleted 0 rev=2\n");
       await cluster.caughtUp();
@@ -25,7 +25,7 @@ test.skipIf(obstacle !== null)(
       expect((await apply("small/", 127)).stdout).toContain("added 127, changed 0, deleted 0 rev=3\n");
       for (const refused of [await apply("other/", 129), await search(2)])
         expect(refused).toMatchObject({ stdout: "", stderr: expect.stringContaining("runs proa 0.5.0 or older") });
-      expect((await search(1)).stdout).toBe("large/key299\n");
+      expect((await search(2, 1)).stdout).toBe("large/key299\n");
       const undo = await cluster.ok(..."kv revert --prefix large/ --rev 1 --until 2".split(" "));
       expect(undo).toBe("restored 0 keys, deleted 300 rev=6\n");
     }).finally(() => cluster.stop());

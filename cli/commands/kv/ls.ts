@@ -17,7 +17,7 @@ import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
 import { pagesOf } from "../../../src/lib/pages.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
-import { parseBound } from "../../input/key_encoding.ts";
+import { parseSearch } from "../../input/key_encoding.ts";
 import { optionWords, quoteAlways } from "../../../src/lib/shell_quote.ts";
 import { type HintPart } from "../../../src/lib/errors.ts";
 
@@ -88,7 +88,7 @@ function continuation(next: string, request: LsRequest): HintPart {
 }
 
 function searchOf({ search, keyEncoding }: LsRequest): Uint8Array | undefined {
-  return search === undefined ? undefined : parseBound({ text: search, encoding: keyEncoding, verb: "ls" });
+  return search === undefined ? undefined : parseSearch({ text: search, encoding: keyEncoding, verb: "ls" });
 }
 
 function searchWords(text: string | undefined): readonly string[] {

@@ -54,6 +54,8 @@ export interface ClientRequest extends HttpRequest {
   readonly operationName: string;
   /** Marks a write that may be retried after an unknown outcome, under this request id or a generated one. */
   readonly once?: { readonly id: string | undefined };
+  /** For a read that only newer nodes serve: the error if a rejection shows an older node. Other endpoints are then tried. */
+  readonly asUpgradeError?: ((rejection: ProaError, endpoint: string) => ProaError | null) | undefined;
 }
 
 /** A request and what its attempts have shown so far. */
@@ -357,6 +359,8 @@ export class HttpClient {
     const { status, headers } = result.response;
     const error = errorOf(result.response);
     if (error === null) return result.response;
+    const outdated = state.request.asUpgradeError?.(error, endpoint) ?? null;
+    if (outdated !== null) return { ...rejectionFailure(outdated), isPermanent: true };
     const isTransient =
       kind === "read"
         ? status === 503 || status === 504

@@ -11,7 +11,7 @@ import { type Moment, momentText } from "../../lib/moment.ts";
 import { isUnknownToNode } from "../../lib/released_texts.ts";
 import { oldHistoryError } from "../call_errors.ts";
 import type { Consistency } from "../operation.ts";
-import type { HttpClient } from "./client.ts";
+import type { ClientRequest, HttpClient } from "./client.ts";
 import { jsonBody, malformedResponse } from "./response_fields.ts";
 
 /** The routes that respond with JSON, which always has the revision. */
@@ -24,11 +24,11 @@ type KeyRoute = Exclude<keyof typeof keyRoutes, "GET /v1/kv/{key}" | "GET /v1/wa
 export async function callKeyRoute<R extends KeyRoute>(
   client: HttpClient,
   route: R,
-  input: RouteInput<R> & { readonly requestId?: string | null | undefined },
+  input: RouteInput<R> & Pick<ClientRequest, "asUpgradeError"> & { readonly requestId?: string | null | undefined },
   operationName: string,
 ): Promise<ResponseBody<R>> {
-  const { requestId: id } = input;
-  const request = { ...requestOf<R>(route, input), operationName };
+  const { requestId: id, asUpgradeError } = input;
+  const request = { ...requestOf<R>(route, input), operationName, asUpgradeError };
   const response = await (request.method === "GET"
     ? client.read(request)
     : client.write({ ...request, ...(id !== null && { once: { id } }) }));
@@ -68,18 +68,19 @@ export function putKey(
 
 /**
  * Reads one page of a range: at most `limit` keys, and no more than fit in one response. Compatibility (0.5.0): a search
- * throws UPGRADE_NEEDED.
+ * throws UPGRADE_NEEDED if no endpoint is newer.
  */
-export async function listKeys(client: HttpClient, query: QueryInput<"GET /v1/kv">): Promise<Json<"page">> {
-  try {
-    return await callKeyRoute(client, "GET /v1/kv", { query }, "list keys");
-  } catch (error) {
-    if (!(error instanceof ProaError) || !isUnknownToNode(error) || (query.search ?? null) === null) throw error;
-    throw new ProaError("UPGRADE_NEEDED", "Cannot search the keys: the node runs proa 0.5.0 or older", {
-      hint: ["upgrade the node, or use a newer one; ", proa`cluster status`, " shows the versions"],
-      cause: error,
-    });
-  }
+export function listKeys(client: HttpClient, query: QueryInput<"GET /v1/kv">): Promise<Json<"page">> {
+  const asUpgradeError = (query.search ?? null) === null ? undefined : oldSearchError;
+  return callKeyRoute(client, "GET /v1/kv", { query, asUpgradeError }, "list keys");
+}
+
+function oldSearchError(cause: ProaError, endpoint: string): ProaError | null {
+  if (!isUnknownToNode(cause)) return null;
+  return new ProaError("UPGRADE_NEEDED", `Cannot search the keys: ${endpoint} runs proa 0.5.0 or older`, {
+    hint: "upgrade that node, or add the endpoint of a newer node",
+    cause,
+  });
 }
 
 /** The key at which the page after this one starts; null on the last page. */

@@ -20,7 +20,7 @@ export function rangeOf(selection: Selection): KeyRange {
     selection,
     shape,
     "selection",
-    (name) => name === "key" && !Object.keys(shape).some((own) => own in selection),
+    (name) => name === "search" || (name === "key" && !Object.keys(shape).some((own) => own in selection)),
   );
 
   const { prefix, start, end }: { readonly [Field in keyof typeof shape]?: Bytes | undefined } = selection;
