@@ -51,7 +51,7 @@ test("a user with a grant on the prefix applies, and learns who has changed a ke
       await enableUsers(node);
       const as = (user: string, line: string) => proa(`PROA_USER=${user}:${passwords[user]} proa ${line}`);
       save("app.env", "HOST=db1\nPORT=80\n");
-      const apply = "kv apply app.env --prefix app/";
+      const apply = "kv apply -f app.env --prefix app/";
       expect(await as("reader", `${apply} --dry-run -q`)).toEndWith("would add 2, change 0, delete 0 rev=1\n");
       expect(await as("reader", apply)).toMatch(
         /: proa role grant reading readwrite --prefix app\/ --user root\nexit 8$/,

@@ -28,7 +28,7 @@ const goFlags = "-gcflags='all=-N -l -dwarf=false' -gcflags=std= -ldflags='-s -w
  * The application shares the network of the node, but has a home directory of its own, without the context of root.
  * gRPC's own resolver would wait three seconds for a name server, which this network lacks.
  */
-const applicationSetup = `mkdir ~/app && export HOME=~/app GRPC_DNS_RESOLVER=native && cd
+const applicationSetup = `mkdir ~/app && export HOME=~/app GRPC_DNS_RESOLVER=native REQUESTS_CA_BUNDLE=/dev/null && cd
   python3() { ${python} "$@"; }
   go() { GO111MODULE=off GOPATH=${goPath} GOGC=400 command go "$1" ${goFlags} "\${@:2}"; }`;
 

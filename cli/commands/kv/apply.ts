@@ -28,7 +28,7 @@ import { timeText } from "../../../src/lib/moment.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
 import { parseRequestId } from "../../../src/wire/mod.ts";
 
-type ApplyRequest = Omit<RequestOf<"kv apply">, "prefix"> & { readonly prefix: string };
+type ApplyRequest = Omit<RequestOf<"kv apply">, "prefix" | "file"> & { readonly prefix: string; readonly file: string };
 
 const ifIntended = "add --yes if that is intended";
 
@@ -67,6 +67,9 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
 /** An unset variable must not select every key, so the empty prefix needs --yes in scripts too. */
 function checked(typed: RequestOf<"kv apply">): ApplyRequest {
   const { prefix, yes, dryRun } = typed;
+  const file = typed.path ?? typed.file;
+  if (file === undefined || (typed.path !== undefined && typed.file !== undefined))
+    throw usageError("kv apply", "give one file or directory; - is stdin");
   if (typeof prefix !== "string")
     throw usageError("kv apply", "--prefix is required", "name the keys that the input replaces, as in --prefix app/");
   if (prefix === "" && !yes)
@@ -79,7 +82,7 @@ function checked(typed: RequestOf<"kv apply">): ApplyRequest {
   if (typed.exitCode && !dryRun) throw usageError("kv apply", "--exit-code needs --dry-run");
   if (typed.requestId !== undefined && dryRun)
     throw usageError("kv apply", "--request-id and --dry-run are mutually exclusive");
-  return { ...typed, prefix };
+  return { ...typed, prefix, file };
 }
 
 async function readInput(request: ApplyRequest, context: Context, spool: ValueSpool): Promise<ImportInput> {

@@ -1,5 +1,5 @@
 /** The subcommands of `proa kv` that stream: watch, export, import and apply. */
-import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
+import { command, flag, option, optional, optionOr } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
@@ -166,8 +166,9 @@ const apply = command({
     "Marks added keys with +, changed keys with ~ and deleted keys with -. One apply changes at most 10,000 keys " +
     "and 7.5 MiB. If the outcome is unknown (exit 4), repeat the command with the --request-id from the message. " +
     "--timeout applies to each request.",
-  args: { file: required(pathText, "a file or directory; - is stdin") },
+  args: { path: optional(pathText, "a file or directory; - is stdin") },
   options: {
+    file: option("path", pathText, "the same as the argument", { short: "f" }),
     prefix: { ...prefixOption("the keys to replace; it is prepended to every name of the input"), onRepeat: "reject" },
     dryRun: flag("show the plan and its revision, without writing"),
     values: flag("show the old and the new values, also in errors; they may be secrets"),
