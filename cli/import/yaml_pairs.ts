@@ -1,5 +1,16 @@
 /** Reads YAML. Scalars keep the text that they were written with, so `007` and `1.10` stay as they are. */
-import { isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit, type Document, type Node } from "yaml";
+import {
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseAllDocuments,
+  visit,
+  type Document,
+  type Node,
+  type YAMLError,
+} from "yaml";
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, QuotingError, shortList } from "./pair.ts";
 import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
@@ -15,7 +26,7 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   const document = selectDocument(all.filter(hasContent), wanted, lineAt);
   if (document === undefined) return { pairs: [], nulls: [] };
   const [issue] = [...document.errors, ...document.warnings];
-  if (issue !== undefined) throw invalidYaml(lineAt(issue.pos[0]), issue.message);
+  if (issue !== undefined) throw invalidYaml(lineAt(issue.pos[0]), issue);
   const first = lineAt(document.contents?.range[0]);
   checkReferences(document, lineAt);
   keepLiterals(document, lineAt);
@@ -30,12 +41,18 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   return { pairs, nulls: [], partial: wrappedGap(object, first) };
 }
 
-const quoteHint = "put quotes around a value that begins with a character such as *, !, | or >";
+const quoteHint = "put single quotes around a value with special characters; --values shows the text";
 
-function invalidYaml(line: number, message: string): ProaError {
+/** The parser's messages with these codes can quote the input. */
+const quotingProblems: Partial<Record<YAMLError["code"], string>> = {
+  TAG_RESOLVE_FAILED: "an unknown tag, or a value that does not fit its tag",
+  UNEXPECTED_TOKEN: "unexpected characters",
+  BAD_DQ_ESCAPE: "an invalid escape sequence",
+};
+
+function invalidYaml(line: number, { code, message }: YAMLError): ProaError {
   const error = badLine(line, `invalid YAML: ${withoutCredentials(message)}`);
-  // The parser puts the text that it quotes after a colon.
-  const [, problem] = /^(.*?\w): /s.exec(message) ?? [];
+  const problem = quotingProblems[code];
   return problem === undefined ? error : new QuotingError(error, badLine(line, `invalid YAML: ${problem}`, quoteHint));
 }
 

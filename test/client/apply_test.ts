@@ -1,6 +1,5 @@
 /** `client.apply`: one revision or none, beside other writers, lost responses and the limits of a request. */
 import { expect, test } from "bun:test";
-import { z } from "zod";
 import { applyKeys } from "../../src/client/apply/apply.ts";
 import { type Client, connect, UnknownOutcomeError } from "../../src/connect.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
@@ -10,6 +9,13 @@ import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 import { send } from "../service/users.ts";
+
+const flagSchema = {
+  "~standard": {
+    validate: (value) =>
+      typeof value.on === "boolean" ? { value } : { issues: [{ message: "not a boolean", path: ["on"] }] },
+  },
+};
 
 async function stored(client: Client, prefix = "app/"): Promise<Record<string, string>> {
   const items = await Array.fromAsync(client.scan({ prefix }));
@@ -64,7 +70,7 @@ test("an object that could delete keys by mistake is rejected, and so is a value
     await client.put("app/a", "1");
     const cycle: Record<string, unknown> = {};
     cycle["next"] = cycle;
-    const flags = client.prefix("app/").json(z.object({ on: z.boolean() }));
+    const flags = client.prefix("app/").json(flagSchema);
     const calls = {
       "has no values": () => client.apply("app/", { a: null }),
       "app/db/password: it is undefined": () => client.apply("app/", { db: { password: undefined } }),
@@ -247,7 +253,7 @@ test("a large transaction passes through a follower, over HTTP only if it is mar
 
 test("a typed follow with onInvalid keeps the last valid state until an apply corrects the value", () =>
   withSingleNode(async ({ client }) => {
-    const flags = client.prefix("app/").json(z.object({ on: z.boolean() }));
+    const flags = client.prefix("app/").json(flagSchema);
     await flags.apply({ a: { on: true }, b: { on: true } });
     const errors: string[] = [];
     const states = flags.follow({ onInvalid: ({ message }) => errors.push(message) });

@@ -89,15 +89,18 @@ export async function planApply(
         const name = keyText(item.key);
         const puts = unseen.get(name);
         add(planStored(item, puts));
-        skipped.push(...failedCondition(puts ?? [], item));
+        const failed = failedCondition(puts ?? [], item);
+        if (failed !== null) skipped.push(failed);
         unseen.delete(name);
       }
     }
   }
   for (const puts of unseen.values()) {
     const put = chosenPut(puts, 0);
-    if (put === null) skipped.push(...failedCondition(puts, null));
-    else if (isLockKey(put.key)) skipped.push({ key: put.key, reason: "lock" });
+    const failed = failedCondition(puts, null);
+    if (failed !== null) skipped.push(failed);
+    if (put === null) continue;
+    if (isLockKey(put.key)) skipped.push({ key: put.key, reason: "lock" });
     else add({ key: put.key, fate: "added", modRevision: 0, storedBytes: 0, put });
   }
   keys.sort((a, b) => compareBytes(a.key, b.key));
@@ -170,11 +173,11 @@ function chosenPut(puts: readonly WantedPut[], modRevision: number): WantedPut |
 }
 
 /** The key, if only the conditions of its puts keep it from getting another value. */
-function failedCondition(puts: readonly WantedPut[], stored: KeyValue | null): readonly SkippedKey[] {
+function failedCondition(puts: readonly WantedPut[], stored: KeyValue | null): SkippedKey | null {
   const [put] = puts;
-  if (put === undefined || chosenPut(puts, stored?.modRevision ?? 0) !== null) return [];
-  if (stored !== null && compareBytes(put.value, stored.value) === 0) return [];
-  return [{ key: put.key, reason: put.ifRevision === 0 ? "if_absent" : "if_rev" }];
+  if (put === undefined || chosenPut(puts, stored?.modRevision ?? 0) !== null) return null;
+  if (stored !== null && compareBytes(put.value, stored.value) === 0) return null;
+  return { key: put.key, reason: put.ifRevision === 0 ? "if_absent" : "if_rev" };
 }
 
 function isChange({ fate }: PlannedKey): boolean {

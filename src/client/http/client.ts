@@ -54,7 +54,7 @@ export interface ClientRequest extends HttpRequest {
   readonly operationName: string;
   /** Marks a write that may be retried after an unknown outcome, under this request id or a generated one. */
   readonly once?: { readonly id: string | undefined };
-  /** For a read that only newer nodes serve: the error if a rejection shows an older node. Other endpoints are then tried. */
+  /** Compatibility (0.5.0): the error for a node that does not support this read, or null. Other endpoints are then tried. */
   readonly asUpgradeError?: ((rejection: ProaError, endpoint: string) => ProaError | null) | undefined;
 }
 
