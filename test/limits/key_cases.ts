@@ -114,6 +114,17 @@ export const keyCases: Table = {
       }),
     },
     {
+      what: "the largest revert",
+      onePass: "frame",
+      request: (_, share) => ({
+        query: "large=true",
+        body: {
+          compare: times(share * 10_000, (at) => ({ key: `kr${at}`, target: "version", is: "<", number: 9 })),
+          then: times(share * 10_000, (at) => ({ op: "put", key: `kr${at}`, value: "v".repeat(730) })),
+        },
+      }),
+    },
+    {
       what: "a body of empty objects",
       request: (_, share) => ({ body: `{"then":[${"{},".repeat(sizeOfBody(share) / 3)}{}]}` }),
       fails: "413",

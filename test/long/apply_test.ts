@@ -45,15 +45,19 @@ test.skipIf(reason !== null)(`readers never see a state that no file had${leftOu
     const { token } = JSON.parse((await cluster.proa("auth token --user root:pw --json".split(" "))).stdout);
     const headers = { authorization: `Bearer ${token}` };
     cluster.fetch = (id, path, init) => fetch(`http://${cluster.endpoint(id)}${path}`, { ...init, headers });
-    const env = { PROA_USER: "ada:pw", PROA_ENDPOINTS: cluster.endpoints, PROA_TIMEOUT: "30s" };
+    const env = { PROA_USER: "ada:pw", PROA_ENDPOINTS: cluster.endpoints };
 
     const apply = async (number: number, leader: number, flags: readonly string[]) => {
       const path = join(directory, `${number}.env`);
       writeFileSync(path, [...fileOf(number)].map(([key, value]) => `${key}=${value}\n`).join(""));
       const followers = cluster.ids.filter((id) => id !== leader).map((id) => cluster.endpoint(id));
-      const user = { PROA_USER: number % 2 === 0 ? "ada:pw" : "bob:pw", PROA_ENDPOINTS: followers.join() };
+      const user = {
+        PROA_USER: number % 2 === 0 ? "ada:pw" : "bob:pw",
+        PROA_ENDPOINTS: followers.join(),
+        PROA_TIMEOUT: "30s",
+      };
       return run(proaBinary(), ["kv", "apply", path, "--prefix", "app/", "--json", ...flags], {
-        env: { ...env, ...user },
+        env: user,
       });
     };
     expect(await apply(0, await cluster.leader(), [])).toMatchObject({ status: 0 });
@@ -67,21 +71,30 @@ test.skipIf(reason !== null)(`readers never see a state that no file had${leftOu
     };
     follow().catch(() => undefined); // ends with its client
     const start = (command: string, args: readonly string[], variables: object) => {
-      const child = spawn(command, args, { cwd: directory, env: { PATH: process.env["PATH"], ...variables } });
+      const options = { cwd: directory, env: { PATH: process.env["PATH"], ...variables } };
+      const child = spawn(command, args, { ...options, stdio: ["ignore", "pipe", "ignore"] });
       cleanup.defer(() => void child.kill());
       return createInterface(child.stdout);
     };
     const endpoints = etcdPorts.map((port) => `127.0.0.1:${port}`).join();
-    const etcdArgs = `--endpoints ${endpoints} --user ada:pw watch --prefix app/ --rev 2 -w json`.split(" ");
     const mirror = new Map<string, string>();
-    start("etcdctl", etcdArgs, {}).on("line", (line) => {
-      const { Events: events } = JSON.parse(line);
-      for (const { type, kv } of events) {
-        if (type === 1) mirror.delete(atob(kv.key).slice(4));
-        else mirror.set(atob(kv.key).slice(4), atob(kv.value));
+    let etcdRevision = 1;
+    // As in etcd, a watch that requires a leader ends during a long election.
+    const watchByEtcd = async (): Promise<void> => {
+      while (!cleanup.disposed) {
+        const args = `--endpoints ${endpoints} --user ada:pw watch --prefix app/ --rev ${etcdRevision + 1} -w json`;
+        for await (const line of start("etcdctl", args.split(" "), {})) {
+          const events = JSON.parse(line).Events ?? [];
+          for (const { type, kv } of events) {
+            if (type === 1) mirror.delete(atob(kv.key).slice(4));
+            else mirror.set(atob(kv.key).slice(4), atob(kv.value));
+            etcdRevision = kv.mod_revision;
+          }
+          if (events.length > 0) seen.etcd.push(numberOf(mirror));
+        }
       }
-      if (events.length > 0) seen.etcd.push(numberOf(mirror));
-    });
+    };
+    void watchByEtcd();
     const reload = "cd files && echo $(grep '' k*) >> ../reloads";
     start(proaBinary(), ["kv", "watch", "--prefix", "app/", "--write", "files", "--exec", reload], env).resume();
     const readReloads = (): void => {
@@ -102,16 +115,17 @@ test.skipIf(reason !== null)(`readers never see a state that no file had${leftOu
       const leader = await cluster.leader();
       let result;
       if (number % appliesPerKill === 2) {
-        // The leader takes the transaction, but cannot commit it in time. Every other time, the followers get it later.
+        // The leader dies with the transaction in its log. Frozen followers make the command give up, with an unknown outcome.
+        const freezesFollowers = number % (2 * appliesPerKill) === 2;
         const followers = cluster.ids.filter((id) => id !== leader);
         const { last_index: before } = await cluster.statusOf(leader);
-        const applying = apply(number, leader, number % (2 * appliesPerKill) === 2 ? ["--timeout", "1s"] : []);
+        const applying = apply(number, leader, freezesFollowers ? ["--timeout", "1s"] : []);
         const hasEnded = { value: false };
         void applying.finally(() => (hasEnded.value = true));
         while (!hasEnded.value && (await cluster.statusOf(leader)).last_index === before);
-        if (number % (2 * appliesPerKill) === 2) for (const id of followers) cluster.pause(id);
+        if (freezesFollowers) for (const id of followers) cluster.pause(id);
         await cluster.kill(leader);
-        if (number % (2 * appliesPerKill) === 2) await applying;
+        if (freezesFollowers) await applying;
         for (const id of followers) cluster.resume(id);
         result = await applying;
         cluster.start(leader);
