@@ -1,6 +1,6 @@
 /**
- * The tests of the newest release that expect a wrong result or a security hole. Any other difference from that release is
- * a bug in this build. A new release begins with an empty table.
+ * The tests of the newest release that expect a wrong result or a security hole, or that list everything the release had. Any
+ * other difference from that release is a bug in this build. A new release begins with an empty table.
  */
 
 export interface Exception {
@@ -64,6 +64,12 @@ export const exceptions: readonly Exception[] = [
       find: `.toBe("proa role grant app ${grant}")`,
       replace: `.toBe("proa role grant app ${grant} --space default")`,
     })),
+  },
+  {
+    file: "test/client/signals_test.ts",
+    title: "the table has every method of the library",
+    corrects: "Nothing was wrong. The test lists all methods, and apply is new.",
+    edits: [{ find: '"view.statesOf",', replace: '"view.statesOf view.apply client.apply",' }],
   },
   {
     file: "test/long/disk_test.ts",
