@@ -4,6 +4,8 @@
  *     no key was written    every key of a range has a mod revision up to that of the plan
  *     no key was deleted    each key of the plan is compared by itself, because a range cannot show that a key is missing
  *     leased keys only      where the plan found leased keys, they may come and go, but every key has a lease
+ *
+ * They compare states, so they miss a key that is created and deleted again after the plan. The plan is then still right.
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";

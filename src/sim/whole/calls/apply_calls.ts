@@ -2,8 +2,9 @@
 import type { ApplyOptions } from "../../../client/apply/from_object.ts";
 import { utf8Text } from "../../../lib/key_text.ts";
 import { keyBytes } from "../../../wire/mod.ts";
+import type { Change } from "../../model/reference_history.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
-import { isIn, type KeySpan, type SimpleCommand } from "../../workload/operations.ts";
+import { isIn, type KeySpan, type SimpleCommand, spanOf } from "../../workload/operations.ts";
 import { compareValues, type NamedValue, namedValue, valueBytes } from "../../workload/versions.ts";
 import type { Draws } from "./draws.ts";
 import { expectCommand } from "./expectations.ts";
@@ -13,6 +14,9 @@ interface Apply {
   readonly span: KeySpan;
   readonly wanted: ReadonlyMap<string, NamedValue>;
   readonly options: ApplyOptions;
+  /** The revision of the store when the call began. */
+  readonly startRevision: number;
+  readonly hasReportedConflict: boolean;
 }
 
 /** All keys of this prefix are text. */
@@ -38,6 +42,8 @@ export function drawApply(draw: Draws, span: KeySpan, keys: readonly string[]): 
   const options = { dryRun: draw.chance(0.1), ifRevision: draw.chance(0.3) ? draw.revision() : undefined };
   const values = new Map([...wanted].map(([key, value]) => [nameIn(span, key), textOf(valueBytes(value))]));
   const usesView = draw.chance(0.5);
+  const startRevision = draw.store.revision;
+  let hasReportedConflict = false;
   return {
     input: { prefix: span.start, values: [...values], options },
     async send(client, limits) {
@@ -45,6 +51,7 @@ export function drawApply(draw: Draws, span: KeySpan, keys: readonly string[]): 
       const result = await (usesView
         ? client.prefix(span.start).apply(values, all)
         : client.apply(span.start, values, all));
+      hasReportedConflict = !result.ok;
       if (!result.ok) return { revision: result.revision, conflicts: result.conflicts.length > 0 };
       const { revision, added, changed, deleted } = result;
       return { revision, added, changed, deleted };
@@ -52,7 +59,7 @@ export function drawApply(draw: Draws, span: KeySpan, keys: readonly string[]): 
     // The check of effects covers the permission to write.
     needs: (user) => user.may("read", span),
     tolerates: ["FORBIDDEN", "COMPACTED", "FUTURE_REVISION", "PRECONDITION_FAILED", "UPGRADE_NEEDED"],
-    expect: (store) => expectApply(store, { span, wanted, options }),
+    expect: (store) => expectApply(store, { span, wanted, options, startRevision, hasReportedConflict }),
   };
 }
 
@@ -71,15 +78,22 @@ export function drawInterference(draw: Draws, key: string): LibraryCall {
   };
 }
 
-function expectApply(store: ReferenceStore, { span, wanted, options }: Apply): unknown {
-  const hasConflict = store
+function expectApply(
+  store: ReferenceStore,
+  { span, wanted, options, startRevision, hasReportedConflict }: Apply,
+): unknown {
+  const conflicts = store
     .changesAfter(options.ifRevision ?? store.revision)
-    .some(
+    .filter(
       ({ key, version, previous }) =>
         isIn(key, span) && (wanted.has(key) || version?.lease === 0 || previous?.lease === 0),
     );
-  const conflict = { revision: store.revision, conflicts: true };
-  if (hasConflict) return conflict;
+  // Between the plan and its transaction, a key can come and go, or change under a lease, without a trace in the state.
+  const mayBeMissed = ({ key, revision }: Change): boolean =>
+    revision > startRevision &&
+    [startRevision, store.revision].every((at) => store.find(spanOf({ key }), at)[0]?.version.lease !== 0);
+  if (conflicts.some((change) => hasReportedConflict || !mayBeMissed(change)))
+    return { revision: store.revision, conflicts: true };
   const names = { added: new Array<string>(), changed: new Array<string>(), deleted: new Array<string>() };
   const then: SimpleCommand[] = [];
   for (const key of [...new Set([...wanted.keys(), ...store.find(span).map((found) => found.key)])].sort()) {
