@@ -2,14 +2,15 @@
 import { displayKey } from "../../lib/key_text.ts";
 import { parseRequestId, validateKeyLength } from "../../wire/mod.ts";
 import { checkedRevision, checkFields, isCondition, shapes, typeName, wrongType } from "../arguments.ts";
-import type { CallOptions } from "../calls.ts";
-import type { Client } from "../client.ts";
+import type { CallOptions, SizeOptions } from "../calls.ts";
+import type { KeyStore } from "../keys/key_store.ts";
+import type { Txn, TxnOutcome } from "../keys/txn.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import { differences, revert, type RevertStore } from "../keys/revert.ts";
 import { invalidCall, requireValid } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { jsonText, ValidationError } from "../views/codec.ts";
-import { applyKeys } from "./apply.ts";
+import { applyKeys, type ApplyPorts } from "./apply.ts";
 import type { Conflict } from "./conflicts.ts";
 import { type KeyFate, lacksSeparator, type WantedPut } from "./plan.ts";
 
@@ -51,9 +52,18 @@ export interface ApplyConflict {
   readonly conflicts: readonly Conflict[];
 }
 
+/** The calls of an apply and of its undo. */
+type ApplyClient = ApplyPorts["store"] &
+  Pick<KeyStore, "get" | "put" | "scan"> & { txn(txn: Txn, options: CallOptions & SizeOptions): Promise<TxnOutcome> };
+
+/** What a view needs to apply its values. */
+export interface Applier {
+  apply(prefix: string, values: object, options: ApplyOptions): Promise<ApplyResult | ApplyConflict>;
+}
+
 /** See `Client.apply`. */
 export async function applyObject(
-  { client, clock }: { readonly client: Client; readonly clock: ClientClock },
+  { client, clock }: { readonly client: ApplyClient; readonly clock: ClientClock },
   prefix: string,
   values: object,
   options: ApplyOptions,
@@ -134,13 +144,13 @@ function valueOf(key: Uint8Array, value: unknown): Uint8Array {
 
 /** Returns the keys that it has skipped. */
 async function undoRevision(
-  client: Client,
+  client: ApplyClient,
   { prefix, revision }: { readonly prefix: string; readonly revision: number },
   options: CallOptions,
 ): Promise<readonly Uint8Array[]> {
   checkFields(options, shapes.call, "undo options", isCondition);
   const limits = { timeoutMs: options.timeoutMs, signal: options.signal };
-  const store: RevertStore & Pick<Client, "scan"> = {
+  const store: RevertStore & Pick<KeyStore, "scan"> = {
     get: (key) => client.get(key, limits),
     put: (key, value, put) => client.put(key, value, { ...put, ...limits }),
     txn: (txn, size) => client.txn(txn, { ...size, ...limits }),

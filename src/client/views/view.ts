@@ -1,8 +1,13 @@
 /** A typed view of the keys under a prefix. */
 import { checkFields, shapes, wrongType } from "../arguments.ts";
 import type { CallOptions, ConditionFailed, DeleteResult, ReadOptions, WriteResult } from "../calls.ts";
-import { type ApplyConflict, type ApplyOptions, type ApplyResult, membersOf } from "../apply/from_object.ts";
-import type { Client } from "../client.ts";
+import {
+  type Applier,
+  type ApplyConflict,
+  type ApplyOptions,
+  type ApplyResult,
+  membersOf,
+} from "../apply/from_object.ts";
 import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf, type KeyStamps, type KeyValue } from "../keys/key_value.ts";
 import type { Updater } from "../keys/update.ts";
@@ -45,7 +50,7 @@ export class View<Output, Input = Output> {
   /** Programs call `client.prefix` or `client.json`. */
   constructor(
     private readonly client: {
-      readonly store: KeyStore & Pick<Client, "apply">;
+      readonly store: KeyStore & Applier;
       readonly updater: Updater;
       readonly clock: ClientClock;
       readonly closing: AbortSignal;
