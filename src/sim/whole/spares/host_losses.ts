@@ -190,7 +190,9 @@ export class HostLosses {
     const mayKeep = placed.some((id) => cluster.membership.learners.includes(id));
     const isReplaced = (): boolean =>
       !cluster.membership.voters.includes(lost) && (mayKeep || !this.placedVoters().includes(lost)) && this.isSettled();
-    await cluster.eventually(isReplaced, "U25", () => `no spare has replaced n${lost} in every space`);
+    // After slow writes, a node reports its own stall only after twenty election timeouts.
+    const timeoutMs = recoveryMs + (isHung ? 20 * cluster.plan.limits.electionTimeoutMs : 0);
+    await cluster.eventually(isReplaced, "U25", () => `no spare has replaced n${lost} in every space`, timeoutMs);
     const isReported = (): boolean => mayKeep || cluster.completions > completions;
     await cluster.eventually(isReported, "U26", () => `the replacement of n${lost} was not reported`);
     if (!mayKeep) cluster.failPermanently(cluster.host(pick(random, cluster.membership.voters)));
