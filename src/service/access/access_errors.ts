@@ -2,7 +2,7 @@
 import type { MissingPermission } from "../../auth/permission_checks.ts";
 import type { Rules } from "../../auth/rules.ts";
 import { type ErrorReason, type Hint, proa, ProaError } from "../../lib/errors.ts";
-import { prefixEnd, successor } from "../../lib/key_order.ts";
+import { isSingleKey, prefixEnd } from "../../lib/key_order.ts";
 import { asRoot, type Denial, keyDenial, leaseDenial } from "./grant_hints.ts";
 import { displayKey } from "../../lib/key_text.ts";
 import { operandWords } from "../../lib/shell_quote.ts";
@@ -90,10 +90,6 @@ export function forbidden(user: string, missing: MissingPermission, denial: Deni
 interface Bounds {
   readonly start: Uint8Array;
   readonly end: Uint8Array | null;
-}
-
-function isSingleKey({ start, end }: Bounds): boolean {
-  return end !== null && Buffer.compare(successor(start), end) === 0;
 }
 
 function formatRange({ start, end }: Bounds): string {
