@@ -33,10 +33,11 @@ export async function conflictsIn(
   { prefix, puts }: WantedKeys,
   { after, until, options }: { readonly after: number; readonly until: number; readonly options: CallOptions },
 ): Promise<readonly Conflict<Uint8Array>[]> {
+  if (after >= until) return [];
   const conflicts: Conflict<Uint8Array>[] = [];
   const wanted = new Set(puts.map(({ key }) => keyText(key)));
   let next: RangeHistoryPage["next"] = { below: until + 1 };
-  while (next !== null && after < until) {
+  while (next !== null) {
     // Only the previous version shows whether a deleted key had a lease.
     const page = await store.history({ prefix }, { ...options, ...next, after, values: true });
     for (const { events, ...origin } of page.revisions) {
@@ -49,7 +50,7 @@ export async function conflictsIn(
     }
     ({ next } = page);
   }
-  if (conflicts.length === 0 && after < until) await requireRetained(store, prefix, { ...options, revision: after });
+  if (conflicts.length === 0) await requireRetained(store, prefix, { ...options, revision: after });
   return conflicts;
 }
 
