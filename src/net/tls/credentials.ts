@@ -26,7 +26,7 @@ export interface TlsPaths {
   readonly ca: string | null;
   readonly cert: string | null;
   readonly key: string | null;
-  /** For a client: the texts that stand in for the paths that are null. */
+  /** For a client: PEM text that is used where a path is null. */
   readonly inline?: InlinePem | undefined;
 }
 
