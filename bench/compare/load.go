@@ -257,8 +257,10 @@ func signInAll() {
 
 // useNode replaces the clients by one that knows only the leader, or only one follower.
 func useNode(isLeader bool) {
+	root := connectAsRoot(endpoints...)
+	defer root.Close()
 	for _, endpoint := range endpoints {
-		status, err := client(0).Status(ctx, endpoint)
+		status, err := root.Status(ctx, endpoint)
 		if check(err); (status.Leader == status.Header.MemberId) == isLeader {
 			closeClients()
 			clients = []*clientv3.Client{connect(endpoint)}
@@ -288,7 +290,7 @@ func awaitNode(i int) {
 			continue
 		}
 		probe.Close()
-		node := connect(endpoints[i])
+		node := connectAsRoot(endpoints[i])
 		short, cancel := context.WithTimeout(ctx, time.Second)
 		var status *clientv3.StatusResponse
 		if _, err = node.Get(short, "/ready"); err == nil {
@@ -309,6 +311,14 @@ func awaitNode(i int) {
 
 func connect(endpoints ...string) *clientv3.Client {
 	return connectAs(*user, endpoints...)
+}
+
+// connectAsRoot returns a client that may call Status, which etcd 3.6 allows only to root.
+func connectAsRoot(endpoints ...string) *clientv3.Client {
+	if *user == "" {
+		return connect(endpoints...)
+	}
+	return connectAs("root", endpoints...)
 }
 
 func connectAs(name string, endpoints ...string) *clientv3.Client {
