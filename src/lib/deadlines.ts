@@ -79,6 +79,18 @@ export class Deadlines<T extends Waiter> {
   }
 }
 
+/** The interval of the times that {@link sharedDeadline} returns. Milliseconds. */
+const sharedStepMs = 250;
+
+/**
+ * A deadline at most `delayMs` from now, for a wait that usually times out. A long delay is shortened by up to a tenth,
+ * so that thousands of idle clients wake the process only four times a second.
+ */
+export function sharedDeadline(timers: Timers, delayMs: number): number {
+  const deadline = timers.now() + delayMs;
+  return delayMs < 10 * sharedStepMs ? deadline : deadline - (deadline % sharedStepMs);
+}
+
 /** A signal that is aborted with a `TimeoutError` at `deadline`, unless `cancel` is called first. */
 export function abortAt(
   timers: Timers,

@@ -65,6 +65,7 @@ export const markNames = [
   "watch: large revision retained",
   "watch: revision larger than a page",
   "watch: starts at the compacted revision",
+  "watch: idle poll continues",
   "watch: waits for a newer policy",
   "write: authorized under an outdated policy",
   "write: entry replaced by another leader",

@@ -60,6 +60,11 @@ export interface WatchPoll {
   readonly client?: ClientConnection | undefined;
   /** Set if a poll that waits for memory keeps its place in the queue after its timeout. */
   readonly outwaitsTimeout?: boolean;
+  /**
+   * Called instead of a response without changes, with the revision up to which none has matched. If it returns true,
+   * the poll waits for another `timeoutMs`. A forwarded poll never calls it.
+   */
+  readonly onIdle?: ((revision: number) => boolean) | undefined;
   /** How often the poll was forwarded already. */
   readonly hops?: number;
   readonly label?: string | undefined;

@@ -88,13 +88,20 @@ export class ChangeFeed {
     return true;
   }
 
-  /** Returns the first revision that the subscriber has not received, or null if it was not subscribed. */
+  /** The first revision that the subscriber has not received, or null if it is not subscribed. */
+  positionOf(subscriber: Subscriber): number | null {
+    const subscription = this.subscriptions.get(subscriber);
+    return subscription === undefined ? null : Math.max(subscription.from, this.next.revision);
+  }
+
+  /** Returns the {@link positionOf} the subscriber. */
   unsubscribe(subscriber: Subscriber): number | null {
     const subscription = this.subscriptions.get(subscriber);
     if (subscription === undefined) return null;
+    const position = this.positionOf(subscriber);
     this.subscriptions.delete(subscriber);
     this.index.delete(subscriber.range, subscription);
-    return Math.max(subscription.from, this.next.revision);
+    return position;
   }
 
   /** Calls `listener` once, after the next read. Returns a function that cancels the call. */

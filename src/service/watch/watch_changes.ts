@@ -27,6 +27,12 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
     };
     detach(holdMessage(context, credentials, body.length).then(deliver));
   };
+  /** Where a new start must begin, because the revisions that an idle poll has passed may be compacted. */
+  let passed = 0;
+  const onIdle = (revision: number): boolean => {
+    passed = revision;
+    return !mustConfirmChanges(context, caller.credentials) && poll.onIdle?.(revision) === true;
+  };
   const start = (): void =>
     access.decide(
       caller,
@@ -40,9 +46,11 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
           outcome.kind === "failed" && outcome.error.code === "UNAUTHORIZED" && access.rules !== rules
             ? start()
             : confirm(outcome);
+        const rest = passed === 0 ? query : { ...query, from: { revision: passed + 1, skip: 0 } };
+        const current = poll.onIdle === undefined ? poll : { ...poll, query: rest, onIdle };
         cancel = node.hosts(group)
-          ? spaces.contextOf({ name: space, id: group }).watches.poll(poll, onPolled)
-          : router.poll(group, forHosts(context, poll), onPolled);
+          ? spaces.contextOf({ name: space, id: group }).watches.poll(current, onPolled)
+          : router.poll(group, forHosts(context, current), onPolled);
       },
     );
   const invalid = validateQuery(query);

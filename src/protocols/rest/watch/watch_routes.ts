@@ -6,6 +6,7 @@ import { ProaError } from "../../../lib/errors.ts";
 import { prefixEnd, successor } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { ensureAllowed, newestRevision } from "../../../service/call.ts";
+import type { WatchPoll } from "../../../service/request.ts";
 import { watchChanges } from "../../../service/watch/watch_changes.ts";
 import { type ChangesPosition, type ChangesQuery, type KeyRange, readChangesSummary } from "../../../wire/mod.ts";
 import type { Exchange, RequestHeaders } from "../request/exchange.ts";
@@ -95,7 +96,11 @@ class Watch {
       {
         pull: async (controller) => {
           try {
-            const next = await this.next();
+            const next = await this.next((revision) => {
+              const isRead = controller.desiredSize === 0;
+              if (isRead) controller.enqueue(utf8.encode(this.idleText(revision)));
+              return isRead;
+            });
             controller.enqueue(typeof next === "string" ? utf8.encode(next) : next);
           } catch (error) {
             if (!(error instanceof ProaError)) throw error;
@@ -113,13 +118,14 @@ class Watch {
     );
   }
 
-  private async next(): Promise<string | Uint8Array> {
+  private async next(onIdle: WatchPoll["onIdle"]): Promise<string | Uint8Array> {
     if (this.state !== null) {
       const event = await this.state.events.next();
       if (event.done !== true) return event.value;
       this.state = null;
     }
-    const { batch, next } = this.first ?? (await this.poll(this.unfinished === null ? keepAliveMs : 1));
+    const { batch, next } =
+      this.first ?? (await (this.unfinished === null ? this.poll(keepAliveMs, onIdle) : this.poll(1)));
     const { changes } = batch;
     this.first = null;
     this.query = { ...this.query, from: next };
@@ -135,7 +141,12 @@ class Watch {
         ? Buffer.concat([utf8.encode(eventText({ revision: unfinished, changes: [], more: false })), events])
         : events;
     }
-    if (!this.withProgress || next.skip > 0 || newest <= this.reported) return `: revision ${newest}\n\n`;
+    return next.skip > 0 ? comment(newest) : this.idleText(newest);
+  }
+
+  /** What to send when no change has matched up to `newest`. */
+  private idleText(newest: number): string {
+    if (!this.withProgress || newest <= this.reported) return comment(newest);
     this.reported = newest;
     return `event: progress\nid: ${newest}\ndata: ${JSON.stringify({ revision: newest })}\n\n`;
   }
@@ -148,11 +159,11 @@ class Watch {
     return await batch.encode(next);
   }
 
-  private poll(timeoutMs: number): Promise<Polled> {
+  private poll(timeoutMs: number, onIdle?: WatchPoll["onIdle"]): Promise<Polled> {
     return new Promise((resolve, reject) => {
       const { context, caller, label, request } = this.exchange;
       const outwaitsTimeout = this.unfinished !== null;
-      const poll = { query: this.query, timeoutMs, caller, label, client: request.client, outwaitsTimeout };
+      const poll = { query: this.query, timeoutMs, caller, label, client: request.client, outwaitsTimeout, onIdle };
       this.cancelPoll = watchChanges(context, poll, (outcome) => {
         if (outcome.kind === "failed") reject(outcome.error);
         else resolve({ batch: EventBatch.of(outcome.body), next: readChangesSummary(outcome.body).next });
@@ -162,6 +173,10 @@ class Watch {
 }
 
 const utf8 = new TextEncoder();
+
+function comment(revision: number): string {
+  return `: revision ${revision}\n\n`;
+}
 
 function rangeOf({ key, prefix, start, end }: WatchQuery): KeyRange {
   const selectorCount = [key, prefix, start ?? end].filter(Boolean).length;
