@@ -286,13 +286,14 @@ export class HttpConnection implements StreamReceiver, InputHolder {
     } catch (error) {
       response = internalErrorResponse(error);
     }
-    this.endListener = null;
+    if (!(response.body instanceof ReadableStream)) this.endListener = null;
     if (response.status === 101) return this.openWebSocket(response, request);
     const isRead =
       body === null || body.complete || (!head.headers.has("expect") && body.remainingBytes < pipelinedBytesMax);
     const isDelimited = !head.isOld || !("transfer-encoding" in response.headers);
     const keepsAlive = head.keepsAlive && isRead && isDelimited && !(this.hasPeerEnded && this.input.length === 0);
     await this.output.send(head, response, keepsAlive);
+    this.endListener = null;
     this.keep(null);
     if (this.input.length > 0 && TimeSlice.of(this.client).isSpent()) await TimeSlice.of(this.client).next();
     this.isResponding = false;

@@ -52,7 +52,10 @@ export interface ServerRequest {
   readonly client: ClientConnection;
   /** Lets the client send `bytes` more of the body at once. Only HTTP/2 would otherwise take a round trip for each window. */
   readonly allow?: (bytes: number) => void;
-  /** Sets the one listener that is called if the client stops sending or cancels before the response. It may be gone. */
+  /**
+   * Sets the one listener that is called if the client stops sending or cancels before the response. It may be gone.
+   * Over HTTP/1.1, this also holds while a streamed response is sent.
+   */
   readonly onEnd?: (listener: () => void) => void;
   /** Disposes of `resource` when the response, or the WebSocket that it opens, has ended. Only HTTP/1.1 has this. */
   readonly keep?: (resource: Disposable) => void;

@@ -1,4 +1,5 @@
 /** Responses that can wait as long as a lock is held, and that detect a disconnected client. */
+import { sharedDeadline } from "../../lib/deadlines.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
@@ -13,12 +14,12 @@ export interface LongPoll {
   readonly errorText: (error: unknown) => string;
 }
 
-/** After this time the response starts without a result, before a proxy takes it for idle. Milliseconds. */
-const headerDelayMs = 25_000;
-/** The same for a client that has stopped sending. Milliseconds. */
+/** The longest silence before and within the response, so that no proxy takes it for idle. Milliseconds. */
+const silenceMsMax = 25_000;
+/** After this time the response to a client that has stopped sending starts without a result. Milliseconds. */
 const halfClosedDelayMs = 250;
-/** The interval of the writes that detect a disconnected client. Milliseconds. */
-const keepAliveMs = 1000;
+/** The interval of the writes that detect whether that client has disconnected. Milliseconds. */
+const probeMs = 1000;
 
 const headers = { "content-type": "application/json" };
 
@@ -30,15 +31,18 @@ const headers = { "content-type": "application/json" };
  */
 export async function longPollResponse(text: Promise<string | Uint8Array>, poll: LongPoll): Promise<ServerResponse> {
   if (await settlesEarly(text, poll)) return new ServerResponse(await text, { headers });
-  const { clock, onDisconnect, errorText } = poll;
+  const { request, clock, onDisconnect, errorText } = poll;
   let isWaiting = true;
   let cancelTimer: () => void = () => undefined;
-  const later = (action: () => void): void => void (cancelTimer = clock.at(clock.now() + keepAliveMs, action));
+  const after = (delayMs: number, action: () => void): void => {
+    cancelTimer();
+    cancelTimer = clock.at(sharedDeadline(clock, delayMs), action);
+  };
   const body = new ReadableStream<Uint8Array>({
     start(controller) {
-      const sendKeepAlive = (): void => {
+      const sendKeepAlive = (intervalMs: number): void => {
         controller.enqueue(Buffer.from(" "));
-        later(sendKeepAlive);
+        after(intervalMs, () => sendKeepAlive(intervalMs));
       };
       const finish = (json: string | Uint8Array, end: () => void): void => {
         if (!isWaiting) return;
@@ -47,11 +51,12 @@ export async function longPollResponse(text: Promise<string | Uint8Array>, poll:
         controller.enqueue(typeof json === "string" ? Buffer.from(json) : json);
         end();
       };
-      sendKeepAlive();
+      sendKeepAlive(silenceMsMax);
+      request.onEnd?.(() => isWaiting && sendKeepAlive(probeMs));
       const sent = text.then(
         (json) => finish(json, () => controller.close()),
         // An immediate abort would discard the text.
-        (error: unknown) => finish(errorText(error), () => later(() => controller.error(error))),
+        (error: unknown) => finish(errorText(error), () => after(probeMs, () => controller.error(error))),
       );
       detach(sent);
     },
@@ -67,7 +72,7 @@ export async function longPollResponse(text: Promise<string | Uint8Array>, poll:
 function settlesEarly(result: Promise<unknown>, { request, clock }: LongPoll): Promise<boolean> {
   return new Promise((resolve) => {
     const startedAt = clock.now();
-    let cancel = clock.at(startedAt + headerDelayMs, () => resolve(false));
+    let cancel = clock.at(startedAt + silenceMsMax, () => resolve(false));
     request.onEnd?.(() => {
       cancel();
       cancel = clock.at(startedAt + halfClosedDelayMs, () => resolve(false));
