@@ -111,6 +111,7 @@ function renewed(start: () => Promise<Store>): Store {
  */
 async function measure(row: Row, stores: ReadonlyMap<string, Store>): Promise<Measured> {
   const { mode, seconds = options.seconds } = row;
+  await sleep((row.idleSeconds ?? 0) * 1000);
   const isOmitted = (column: string): boolean => row.omitsLibrary === true && column === libraryColumn;
   const rounds = new Map([...stores.keys()].flatMap((column) => (isOmitted(column) ? [] : [[column, [] as Result[]]])));
   const last = mode === "once" || mode === "setup" ? 1 : options.rounds;

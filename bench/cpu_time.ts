@@ -1,5 +1,6 @@
 /** What processes took of the processors, as Linux tells. */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
+import { orNull } from "../src/lib/system_errors.ts";
 
 /** Linux counts in hundredths of a second, whatever the machine. */
 const tickMicros = 10_000;
@@ -17,6 +18,17 @@ export function processorMicros(pids: readonly number[]): number {
     const { program, system } = processorTimeIn(`/proc/${pid}`);
     return sum + program + system;
   }, 0);
+}
+
+/** The CPU time of each thread of `pids` since it began, by thread id. Microseconds, and not rounded to ticks. */
+export function threadMicros(pids: readonly number[]): ReadonlyMap<string, number> {
+  const threads = pids.flatMap((pid) =>
+    readdirSync(`/proc/${pid}/task`).map((thread) => {
+      const stat = orNull(() => readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8")); // it may have ended
+      return [thread, parseInt(stat ?? "0") / 1000] as const;
+    }),
+  );
+  return new Map(threads);
 }
 
 /** `folder` is that of a process or a thread below `/proc`. */

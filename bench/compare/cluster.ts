@@ -4,7 +4,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../../test/helpers/free_port.ts";
-import { processorMicros } from "../cpu_time.ts";
+import { IdleClient, idleKinds, openMany } from "../../test/helpers/idle_clients.ts";
+import { processorMicros, threadMicros } from "../cpu_time.ts";
 import { goLoad, goProgram } from "./go_load.ts";
 import { libraryLoad } from "./library_load.ts";
 import { Processes } from "./processes.ts";
@@ -22,6 +23,8 @@ export interface ClusterOptions {
   readonly env?: NodeJS.ProcessEnv;
 }
 
+/** How long a node may still compile and collect after watches were opened. */
+const settleMs = 15_000;
 const nodes = [0, 1, 2];
 const portNames = ["peer", "service", "etcd", "peerRelay", "serviceRelay"] as const;
 type PortName = (typeof portNames)[number];
@@ -52,20 +55,35 @@ export class Cluster {
   async run(workload: Workload, seconds: number, client = this.options.client): Promise<Result> {
     if (workload[0] === "restart") return client === "etcd" ? this.startNodes(nodes) : {};
     if (workload[0] === "failover") return this.failOver();
+    if (workload[0] === "rest") return client === "etcd" ? this.rest(workload[1] ?? 0, seconds) : {};
     let cpuBefore = 0;
+    let threadsBefore = threadMicros([]);
     const writtenBefore = this.procField("io", "write_bytes");
-    const result = await this.load(workload, client, seconds, () => (cpuBefore = processorMicros(this.pids)));
+    const result = await this.load(workload, client, seconds, () => {
+      cpuBefore = processorMicros(this.pids);
+      threadsBefore = threadMicros(this.pids);
+    });
     const { operations, ms, meanMs = NaN } = result;
     if (operations === undefined || ms === undefined) return {};
+    const threads = [...threadMicros(this.pids)].map(([thread, micros]) => micros - (threadsBefore.get(thread) ?? 0));
+    // Go moves its work between threads, so no thread of etcd is a limit.
+    const threadMicrosMax = this.options.kind === "proa" ? Math.max(...threads) : NaN;
     return {
       ...result,
       perSecond: (operations * 1000) / ms,
       roundTrips: meanMs / (2 * this.options.delayMs),
       cpuMicros: (processorMicros(this.pids) - cpuBefore) / operations,
+      threadMicros: threadMicrosMax / operations,
+      ceilingPerSecond: (operations * 1e6) / threadMicrosMax,
       peakMb: (Math.max(...this.procField("status", "VmHWM")) * 1024) / 1e6,
       writtenMb:
         Math.max(...this.procField("io", "write_bytes").map((bytes, node) => bytes - (writtenBefore[node] ?? 0))) / 1e6,
     };
+  }
+
+  /** Everything that a node has written to its standard output and standard error. */
+  outputOf(pid: number): Buffer {
+    return this.processes.outputOf(pid);
   }
 
   /** A number from /proc for each node. */
@@ -86,6 +104,23 @@ export class Cluster {
     return result;
   }
 
+  /** Measures the first node while it has no requests, and `watches` HTTP watches of keys that do not change. */
+  private async rest(watches: number, seconds: number): Promise<Result> {
+    const service = this.port(0, "service"); // etcd serves its HTTP gateway there
+    using client = new IdleClient({ service, etcd: service }, null);
+    const openOne = await idleKinds[this.options.kind === "proa" ? "http-watches" : "gateway-watches"]?.(client);
+    const { refusal } = await openMany(openOne ?? (() => Promise.resolve()), watches);
+    if (refusal !== null) throw refusal;
+    if (watches > 0) await sleep(settleMs);
+    const first = this.pids.slice(0, 1);
+    const before = processorMicros(first);
+    await sleep(seconds * 1000);
+    return {
+      corePercent: (processorMicros(first) - before) / (seconds * 10_000),
+      anonymousMb: ((this.procField("status", "RssAnon")[0] ?? NaN) * 1024) / 1e6,
+    };
+  }
+
   private async failOver(): Promise<Result> {
     await sleep(1000); // a node that has just started does not vote yet
     const { leader, pid } = await this.findLeader();
@@ -94,7 +129,7 @@ export class Cluster {
     return result;
   }
 
-  private async findLeader(): Promise<{ readonly leader: number; readonly pid: number }> {
+  async findLeader(): Promise<{ readonly leader: number; readonly pid: number }> {
     const { leader = NaN } = await this.load(["ready"], "etcd");
     const pid = this.pids[leader];
     if (pid === undefined) throw new Error("The cluster has no leader");

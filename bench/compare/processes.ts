@@ -8,6 +8,7 @@ import { join } from "node:path";
 export class Processes {
   readonly directory = mkdtempSync(join(tmpdir(), "proa-bench-"));
   private readonly children = new Map<number, ChildProcess>();
+  private readonly logs = new Map<number, string>();
   private readonly ended = new AbortController();
   /** Aborts when the cluster stops, or when a process exits by itself. */
   readonly signal = this.ended.signal;
@@ -18,13 +19,14 @@ export class Processes {
 
   /** Returns the process id. */
   start([program = "", ...args]: readonly string[], env: NodeJS.ProcessEnv = {}): number {
-    const path = join(this.directory, "log");
+    const path = join(this.directory, `${this.logs.size}.log`);
     const log = openSync(path, "a");
     const child = spawn(program, args, { stdio: ["ignore", log, log], env: { ...process.env, ...env } });
     closeSync(log);
     const { pid } = child;
     if (pid === undefined) throw new Error(`Cannot run ${program}`);
     this.children.set(pid, child);
+    this.logs.set(pid, path);
     child.on("exit", (code, signal) => {
       this.children.delete(pid);
       if (signal === "SIGKILL" || this.signal.aborted) return;
@@ -33,6 +35,10 @@ export class Processes {
       );
     });
     return pid;
+  }
+
+  outputOf(pid: number): Buffer {
+    return readFileSync(this.logs.get(pid) ?? "");
   }
 
   async kill(pid: number): Promise<void> {

@@ -20,7 +20,7 @@ const comparedColumns = [
   [libraryColumn, "floor"],
 ] as const;
 
-/** The medians of all figures, and then the CPU time per operation of the throughput rows. */
+/** The medians of all figures, and then the CPU time per operation of the rows that make calls. */
 export function report(measured: readonly Measured[]): string {
   const columns = [...new Set(measured.flatMap(({ rounds }) => [...rounds.keys()]))];
   const pairs = comparedColumns.filter((pair) => pair.every((name) => columns.includes(name)));
@@ -33,18 +33,29 @@ export function report(measured: readonly Measured[]): string {
   const figures = measured.flatMap((one) =>
     Object.entries(one.row.figures).map(([field, title]) => line(one, field as Field, title)),
   );
-  const costs = measured.flatMap((one) => {
-    const title = one.row.figures.perSecond;
-    return title === undefined ? [] : [line(one, "cpuMicros", title)];
-  });
-  const table = tableOf(["Workload", ...head], figures);
-  return costs.length === 0 ? table : `${table}\n${tableOf(["CPU time of all nodes per operation", ...head], costs)}`;
+  const costs = (field: Field, rows: readonly Measured[]) => rows.map((one) => line(one, field, titleOf(one.row)));
+  const calls = measured.filter(({ rounds }) => rounds.get("proa")?.[0]?.cpuMicros !== undefined);
+  const throughputs = calls.filter(({ row }) => row.figures.perSecond !== undefined);
+  const tables = {
+    Workload: figures,
+    "CPU time of all nodes per operation": costs("cpuMicros", calls),
+    "CPU time of the busiest thread per operation": costs("threadMicros", throughputs),
+    "Estimate: the throughput that this thread allows with a core of its own": costs("ceilingPerSecond", throughputs),
+  };
+  return Object.entries(tables)
+    .flatMap(([title, lines]) => (lines.length === 0 ? [] : tableOf([title, ...head], lines)))
+    .join("\n");
 }
 
 /** One run, for the progress output. */
 export function summary({ figures }: Row, result: Result): string {
-  const fields = [...Object.keys(figures), "cpuMicros", "peakMb"] as Field[];
+  const fields = [...Object.keys(figures), "cpuMicros", "threadMicros", "peakMb"] as Field[];
   return [...new Set(fields)].map((field) => `${field} ${format(result[field] ?? NaN, "")}`).join(", ");
+}
+
+/** The title of the first figure, without the name of its statistic. */
+function titleOf({ figures }: Row): string {
+  return Object.values(figures)[0]?.replace(/: \w+$/, "") ?? "";
 }
 
 function format(value: number, unit: string): string {

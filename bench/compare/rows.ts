@@ -10,6 +10,7 @@
  *     leases                               each caller grants a lease and puts a key with it
  *     expiry                               from the end of each TTL until a watcher has seen the key deleted
  *     fill, pages, list, count             objects under one prefix; the library always reads in pages
+ *     rest, rest-watches, rest-after       one node without requests: new, with idle HTTP watches, and after they have ended
  *     restart                              kill -9 of all nodes, until every node serves reads
  *     failover                             the Go client starts a put on a follower every 5 ms; the library retries one
  *     secure-put and others                with TLS, users, and relays that delay the traffic between nodes
@@ -25,7 +26,10 @@ import { grouped } from "../markdown.ts";
 export type Workload = readonly [name: string, ...numbers: number[]];
 
 /** The result of one run. A workload reports only the fields that apply to it. */
-export type Result = Partial<Record<keyof typeof units | "operations" | "leader", number>>;
+export type Result = Partial<Record<keyof typeof units | "operations" | "leader", number>> & {
+  /** Of `timed-rate`: the node that received each put, and when the put was due and ended, in monotonic microseconds. */
+  readonly calls?: readonly (readonly [node: number, due: number, end: number])[] | null;
+};
 
 export const units = {
   perSecond: "/s",
@@ -36,6 +40,10 @@ export const units = {
   slowestPutMs: " ms",
   roundTrips: "",
   cpuMicros: " µs",
+  threadMicros: " µs",
+  ceilingPerSecond: "/s",
+  corePercent: "%",
+  anonymousMb: " MB",
   peakMb: " MB",
   writtenMb: " MB",
 } as const;
@@ -53,6 +61,8 @@ export interface Row {
   readonly mode?: "warm" | "once" | "setup" | "new";
   /** Default: `--seconds`. */
   readonly seconds?: number;
+  /** How long all clusters stay idle before the row. */
+  readonly idleSeconds?: number;
   /** The nodes of the library's column are no longer idle after its own row. */
   readonly omitsLibrary?: true;
 }
@@ -171,6 +181,27 @@ export function suites({ scale, delay }: { readonly scale: number; readonly dela
     { name: "count", workload: ["count", objects], figures: { p50Ms: "Count the objects" } },
     { name: "restart", workload: ["restart"], figures: { ms: "Restart all nodes with the objects" } },
   ];
+  const atRest = (title: string): Row["figures"] => {
+    return { anonymousMb: `${title}: anonymous memory`, corePercent: `${title}: share of a core` };
+  };
+  const idleWatches = scaled(2000);
+  const rest: readonly Row[] = [
+    { name: "rest", workload: ["rest", 0], figures: atRest("A node after an idle minute"), mode: "once", seconds: 6 },
+    {
+      name: "rest-watches",
+      workload: ["rest", idleWatches],
+      figures: atRest(`A node with ${grouped(idleWatches)} idle HTTP watches`),
+      mode: "once",
+      seconds: 15,
+    },
+    {
+      name: "rest-after",
+      workload: ["rest", 0],
+      figures: { anonymousMb: "The node a minute after those watches: anonymous memory" },
+      mode: "once",
+      idleSeconds: 60,
+    },
+  ];
   const failover: Row = {
     name: "failover",
     workload: ["failover"],
@@ -181,6 +212,7 @@ export function suites({ scale, delay }: { readonly scale: number; readonly dela
     { rows: far, idleSeconds: 0, delayMs: farDelayMs },
     { rows: [{ name: "cold", ...steady, figures: latency("1,000 puts/s on new nodes"), mode: "new" }], idleSeconds: 0 },
     { rows: main, idleSeconds: 60 },
+    { rows: rest, idleSeconds: 60 },
     { rows: large, idleSeconds: 30 },
     { rows: [failover], idleSeconds: 0 },
   ];
