@@ -1,37 +1,89 @@
 #!/usr/bin/env bash
-# Compares the wall time of `proa kv get` with that of `etcdctl get`, each against three nodes on this machine, in one run; and that of
-# the two when they only tell their version, which is what it takes to start them.
-# usage: bench/start_up.sh [RUNS]     needs hyperfine and etcd (Debian: hyperfine etcd-server etcd-client) and a built dist/proa
+# Measures the CPU time (user and system, with child processes) of the commands that scripts call in loops, beside etcdctl and an
+# empty Bun executable. Each runs against one node on this machine, in plain text and with TLS and a client certificate. All programs
+# take turns, so other load affects them alike. Prints one JSON line for each command, with medians in milliseconds.
+# usage: bench/start_up.sh [RUNS [EARLIER_BUILD]]     needs etcd (Debian: etcd-server etcd-client), python3, bun and a built dist/proa
 set -euo pipefail
-runs=${1:-100}
+runs=${1:-50}
 root=$(cd "$(dirname "$0")/.." && pwd)
 work=$(mktemp -d)
 pids=()
 stop() {
-  "$root/dist/proa" demo down --wipe --dir "$work/demo" >/dev/null 2>&1 || true
   for pid in "${pids[@]}"; do kill "$pid" 2>/dev/null || true; done
   wait
   rm -rf "$work"
 }
 trap stop EXIT
-peers="n1=http://127.0.0.1:21801,n2=http://127.0.0.1:21802,n3=http://127.0.0.1:21803"
-for i in 1 2 3; do
-  etcd --name "n$i" --data-dir "$work/e$i" --listen-peer-urls "http://127.0.0.1:2180$i" --initial-advertise-peer-urls "http://127.0.0.1:2180$i" \
-    --listen-client-urls "http://127.0.0.1:2179$i" --advertise-client-urls "http://127.0.0.1:2179$i" --initial-cluster "$peers" \
-    --initial-cluster-state new --logger=zap --log-level=error >"$work/e$i.log" 2>&1 &
+
+# The way in which a file entered the page cache changes its start by a tenth, so every program is a fresh copy.
+mkdir "$work/bin"
+cp "$root/dist/proa" "$(command -v etcdctl)" "$work/bin"
+if [ $# -ge 2 ]; then cp "$2" "$work/bin/earlier"; fi
+touch "$work/empty.ts"
+(cd "$work" && bun build empty.ts --compile --bytecode --outfile=built >/dev/null && cp built bin/empty)
+
+unset "${!PROA_@}" "${!ETCD@}" "${!XDG_@}"
+export ETCDCTL_API=3
+read -ra ports < <(python3 -c 'import socket; print(*(s.getsockname()[1] for s in [socket.create_server(("127.0.0.1", 0)) for _ in range(8)]))')
+proa() { HOME="$work/$1" "$work/bin/proa" "${@:2}" >/dev/null; }
+start_proa() {
+  mkdir "$work/$1"
+  HOME="$work/$1" "$work/bin/proa" node start --data "$work/$1/node" "${@:2}" >"$work/$1/node.log" 2>&1 &
   pids+=($!)
-done
-"$root/dist/proa" demo up --dir "$work/demo" >/dev/null
-PROA_ENDPOINTS=$("$root/dist/proa" demo env --dir "$work/demo" | sed -n 's/^export PROA_ENDPOINTS=//p' | tr -d "'\"")
-export PROA_ENDPOINTS
-export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=127.0.0.1:21791,127.0.0.1:21792,127.0.0.1:21793
-"$root/dist/proa" kv put a 1 >/dev/null
-etcdctl put a 1 >/dev/null
-hyperfine --shell=none --warmup 10 --runs "$runs" --export-json "$work/times.json" "$root/dist/proa kv get a" "etcdctl get a" \
-  "$root/dist/proa --version" "etcdctl version" >/dev/null 2>&1
-python3 - "$work/times.json" <<'PYTHON'
-import json, os, sys
-ours, etcd, our_start, etcd_start = (result["median"] * 1000 for result in json.load(open(sys.argv[1]))["results"])
-starts = {"proa_version_ms": round(our_start, 1), "etcdctl_version_ms": round(etcd_start, 1)}
-print(json.dumps({"what": "kv get", "proa_ms": round(ours, 1), "etcdctl_ms": round(etcd, 1), "ratio": round(ours / etcd, 2), **starts, "load": os.getloadavg()[0]}))
+}
+start_etcd() {
+  local peer="http://127.0.0.1:$3"
+  etcd --data-dir "$work/$1/etcd" --listen-client-urls "$2" --advertise-client-urls "$2" --listen-peer-urls "$peer" \
+    --initial-advertise-peer-urls "$peer" --initial-cluster "default=$peer" "${@:4}" >"$work/$1/etcd.log" 2>&1 &
+  pids+=($!)
+}
+
+start_proa plain --id 1 --servers "1,127.0.0.1:${ports[0]},127.0.0.1:${ports[1]}"
+proa plain wait ready --endpoints "127.0.0.1:${ports[1]}" --timeout 30s
+start_proa tls --init --advertise "127.0.0.1:${ports[2]},127.0.0.1:${ports[3]}" # saves a context with the certificate of root
+for _ in $(seq 300); do if [ -e "$work/tls/.config/proa/contexts.json" ]; then break; fi; sleep 0.1; done
+proa tls wait ready --context proa --timeout 30s
+pki=$work/tls/node/pki
+start_etcd plain "http://127.0.0.1:${ports[4]}" "${ports[5]}"
+start_etcd tls "https://127.0.0.1:${ports[6]}" "${ports[7]}" \
+  --cert-file "$pki/node.crt" --key-file "$pki/node.key" --trusted-ca-file "$pki/ca.crt" --client-cert-auth
+
+python3 - "$work" "$runs" "${ports[1]}" "${ports[4]}" "${ports[6]}" <<'PYTHON'
+import json, os, statistics, sys
+
+work, runs, proa_port, etcd_port, etcd_tls_port = sys.argv[1:]
+pki = f"{work}/tls/node/pki"
+settings = {
+    "plain": {"PROA_ENDPOINTS": f"127.0.0.1:{proa_port}", "ETCDCTL_ENDPOINTS": f"127.0.0.1:{etcd_port}"},
+    "tls": {"ETCDCTL_ENDPOINTS": f"https://127.0.0.1:{etcd_tls_port}", "ETCDCTL_CACERT": f"{pki}/ca.crt",
+            "ETCDCTL_CERT": f"{pki}/root.crt", "ETCDCTL_KEY": f"{pki}/root.key"},
+}
+# The arguments of proa and of etcdctl. etcdctl cannot wait for a key, so a script would poll with get.
+commands = {
+    "put": ("put a 1", "put a 1"),
+    "get": ("get a", "get a"),
+    "ls": ("ls a", "get a --prefix --keys-only"),
+    "lock": ("lock job -- true", "lock job -- true"),
+    "wait": ("wait key a", "get a"),
+}
+warm_up_runs = 3
+
+def cpu_ms(program, words, env):
+    path = f"{work}/bin/{program}"
+    silence = [(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)]
+    _, status, usage = os.wait4(os.posix_spawn(path, [path, *words.split()], env, file_actions=silence), 0)
+    if status != 0:
+        sys.exit(f"{program} {words} failed")
+    return (usage.ru_utime + usage.ru_stime) * 1000
+
+for connection, variables in settings.items():
+    env = {**os.environ, **variables, "HOME": f"{work}/{connection}"}
+    for name, (ours, theirs) in commands.items():
+        calls = {"proa": ours, "earlier": ours, "etcdctl": theirs, "empty": ""}
+        times = {program: [] for program in calls if os.path.exists(f"{work}/bin/{program}")}
+        for _ in range(warm_up_runs + int(runs)):
+            for program, measured in times.items():
+                measured.append(cpu_ms(program, calls[program], env))
+        medians = {f"{program}_ms": round(statistics.median(each[warm_up_runs:]), 1) for program, each in times.items()}
+        print(json.dumps({"what": name, "connection": connection, **medians, "load": round(os.getloadavg()[0], 1)}), flush=True)
 PYTHON
