@@ -2,7 +2,6 @@
  * Runs the jobs of `lock`, `run` and `kv watch --exec`, one at a time. It forwards signals, ends as the program ended,
  * and keeps a guard that kills the job if proa is killed or suspended.
  */
-import { randomUUID } from "node:crypto";
 import { closeSync, constants as fileConstants, openSync } from "node:fs";
 import { constants } from "node:os";
 import type { Context } from "../context.ts";
@@ -183,7 +182,7 @@ export class Supervisor {
     if (isPosix) this.guard ??= await this.startShell([guardScript, "proa-guard", tableSource, session], true);
     windows?.killDescendantsAtExit(true);
     if (this.sharesGroup) await (this.witness ??= this.startWitness());
-    const marker = program.isUnmarked === true ? null : randomUUID();
+    const marker = program.isUnmarked === true ? null : crypto.randomUUID();
     let job: Job | null = null;
     this.notifyGuard = async () => {
       const remainingMs =

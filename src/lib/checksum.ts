@@ -1,13 +1,18 @@
 /**
  * CRC-32 (the polynomial of zlib and Ethernet), used for all frames and log entries. Detects corruption, not forgery.
  */
-import { crc32 as zlibCrc32 } from "node:zlib";
+import process from "node:process";
+import type * as Zlib from "node:zlib";
+
+/** Loaded on first use, because node:zlib loads all of node:stream and most clients compute no checksum. */
+let zlibCrc32: typeof Zlib.crc32 | undefined;
 
 /**
  * The CRC-32 of `bytes`, continued from `seed` (the checksum of what came before; 0 to begin). An unsigned 32-bit
  * integer.
  */
 export function crc32(bytes: Uint8Array, seed = 0): number {
+  zlibCrc32 ??= process.getBuiltinModule("node:zlib").crc32;
   // Node.js may pass an empty array to zlib as a null pointer, for which zlib returns 0 instead of the seed.
   return bytes.length === 0 ? seed : zlibCrc32(bytes, seed);
 }
