@@ -3,7 +3,6 @@ import { Output, stdoutIsTerminal, wantsColor, type OutputMode } from "./output/
 import type { Runtime } from "../src/runtime/runtime.ts";
 import type { SavedContext } from "../src/client/contexts.ts";
 import type { TlsPaths } from "../src/net/tls/credentials.ts";
-import type { Command } from "./parser/command.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -12,8 +11,6 @@ export interface Context {
   readonly env: Environment;
   readonly globals: Globals;
   readonly output: Output;
-  /** All commands, for completion. */
-  readonly commands: readonly Command[];
   /** The command's deadline on the clock of `performance.now()`: its start plus `--timeout`, or plus 5 s. */
   readonly deadline: number;
   /** For a node: the `Authorization` header with which it joins. Other commands set theirs for the whole process. */
@@ -58,11 +55,10 @@ export function createContext(options: {
   readonly runtime: Runtime;
   readonly env: Environment;
   readonly globals: Globals;
-  readonly commands: readonly Command[];
   readonly startedAt: number;
 }): Context {
-  const { runtime, env, globals, commands, startedAt } = options;
+  const { runtime, env, globals, startedAt } = options;
   const color = globals.output === "table" && wantsColor(globals.color, env, stdoutIsTerminal);
   const output = new Output({ mode: globals.output, quiet: globals.quiet, verbose: globals.verbose, color });
-  return { runtime, env, globals, output, commands, deadline: startedAt + (globals.timeoutMs ?? timeoutMsDefault) };
+  return { runtime, env, globals, output, deadline: startedAt + (globals.timeoutMs ?? timeoutMsDefault) };
 }

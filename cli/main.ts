@@ -1,6 +1,6 @@
 /** Parses and runs one command line, and ends the process with its exit status. */
-import { commands } from "./commands/index.ts";
 import { runCommand } from "./commands/implementations.ts";
+import { allCommands, dailyCommandIn } from "./commands/load.ts";
 import { printVersion } from "./commands/version.ts";
 import { createContext, type Environment, type Globals } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
@@ -8,7 +8,6 @@ import { connectionSettings, globalsInContext } from "./client/contexts.ts";
 import { errorReport, isNegativeAnswer } from "./output/error_report.ts";
 import { traitsOf } from "./parser/command.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
-import { firstSteps, helpPage } from "./parser/help.ts";
 import { usageError } from "./parser/usage_error.ts";
 import { err, out, warn, warnings } from "./output/output.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
@@ -51,7 +50,7 @@ export async function main(runtime: Runtime): Promise<never> {
   try {
     const isLossy = argv.some((word) => word.includes("\uFFFD"));
     const exactArgv = isLossy ? (await runtime.launcher()).exactArguments(argv) : argv;
-    invocation = parseCommandLine(argv, commands, exactArgv);
+    invocation = await parseArguments(argv, exactArgv, parserWarnings);
     if (invocation.kind === "run" && invocation.command.programIn !== undefined) await runtime.launcher();
     if (invocation.kind === "run" && traitsOf(invocation.command, invocation.input).queuesOutput)
       (await import("./output/queued_output.ts")).queueOutput();
@@ -64,6 +63,27 @@ export async function main(runtime: Runtime): Promise<never> {
     fail(error);
   }
   process.exit(0);
+}
+
+/**
+ * A valid line of a daily command is parsed against its own declaration alone. An error may suggest any command, so it
+ * comes from the whole table. `parserWarnings` is the list in which the parsers of values collect their warnings.
+ */
+async function parseArguments(
+  argv: readonly string[],
+  exactArgv: readonly string[],
+  parserWarnings: string[],
+): Promise<Invocation> {
+  const daily = await dailyCommandIn(argv);
+  const lineWarnings: string[] = [];
+  const collect = (warning: string): void => void lineWarnings.push(warning);
+  const invocation = daily && unlessFailed(() => parseCommandLine(argv, [daily], exactArgv, collect));
+  if (invocation?.kind === "run") {
+    for (const warning of lineWarnings) warn(warning);
+    return invocation;
+  }
+  parserWarnings.length = 0;
+  return parseCommandLine(argv, await allCommands(), exactArgv);
 }
 
 interface ProcessContext {
@@ -107,7 +127,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         : undefined;
       const resolved = waits ? (unlessFailed(resolve) ?? given) : resolve();
       const space = command.inSpace === true ? resolved.space : null;
-      const context = createContext({ ...processContext, commands, globals: { ...resolved, space } });
+      const context = createContext({ ...processContext, globals: { ...resolved, space } });
       for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
       if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
       if (resolved.connection !== undefined) context.output.trace(`using ${connectionVariable}`);
@@ -147,13 +167,14 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     case "version":
       return printVersion(
         {},
-        createContext({ ...processContext, commands, globals: resolveGlobals(invocation.globals, processContext.env) }),
+        createContext({ ...processContext, globals: resolveGlobals(invocation.globals, processContext.env) }),
       );
     case "help":
       out(await requireHelpPage(invocation.path, processContext.env));
       return;
     case "missingVerb":
       if (!processContext.wantsJson() && invocation.path.length === 0) {
+        const { firstSteps } = await import("./parser/help.ts");
         err(firstSteps((await import("./parser/terminal.ts")).terminalColumns(processContext.env)));
         process.exit(missingSubcommandError([]).exit);
       }
@@ -166,6 +187,8 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
 
 async function requireHelpPage(path: readonly string[], env: Environment): Promise<string> {
   const { terminalColumns } = await import("./parser/terminal.ts");
+  const { helpPage } = await import("./parser/help.ts");
+  const commands = await allCommands();
   const page = helpPage(fullPath(path, commands), commands, terminalColumns(env));
   if (page !== null) return page;
   parseCommandLine(path, commands); // throws with the unknown word and a suggestion

@@ -199,7 +199,7 @@ async function ownerOf(readCertificate: () => string | undefined): Promise<strin
 function render({ command }: SuggestedCommand, { code }: ProaError, failed: FailedCommand): readonly HintPart[] {
   const { context } = failed;
   const isDenial = code === "FORBIDDEN" || code === "UNAUTHORIZED";
-  const isForOthers = isDenial && clientCommandOf(command, context)?.managesAccess === true;
+  const isForOthers = isDenial && clientCommandOf(command)?.managesAccess === true;
   const ownFlags = connectionFlags(context).filter(([flag]) => flag !== "--user" || code !== "UNAUTHORIZED");
   const words = code === "FORBIDDEN" ? widenGrant(command, failed) : fillPlaceholders(command, failed);
   const connected = withConnection(

@@ -1,4 +1,4 @@
-/** The table of all commands, in the order of the help pages. Loading it must stay cheap: it is loaded for every command. */
+/** The table of all commands, in the order of the help pages. Loading it must stay cheap: most commands load it. */
 import type { Input } from "../parser/command.ts";
 import { authCommands } from "./auth/commands.ts";
 import { backupCommands } from "./backup/commands.ts";

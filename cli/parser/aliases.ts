@@ -33,6 +33,9 @@ const formerCommands: Readonly<Record<string, string | ((argument: string) => st
   "demo cut": "demo partition --add",
 };
 
+/** The subcommands of `proa kv` that may be typed without `kv`. */
+export const shortForms: readonly string[] = ["get", "put", "del", "ls", "watch"];
+
 const objectVerbs = { ...mapWords("delete del remove", "rm"), ...mapWords("get info", "show"), list: "ls" };
 
 /** A word belongs here only if it cannot mean another command that changes data. synonyms.ts has the guesses. */
@@ -179,10 +182,19 @@ function aliasOf(
     const renamed = typeof former === "function" ? former(operands[wordCount] ?? "") : former;
     if (typeof renamed === "string") return { wordCount, words: renamed.split(" ") };
     if (table.some(({ path }) => typed.every((word, at) => path[at] === word))) return null;
+    if (takesArguments(typed[0] ?? "", table)) return null;
     const known = synonyms();
     if (Object.hasOwn(known, name)) return { wordCount, words: known[name]?.split(" ") ?? [] };
   }
   return null;
+}
+
+/** Whether `word` is a whole command, so that the next word is an argument. */
+function takesArguments(word: string, table: readonly Command[]): boolean {
+  return (
+    shortForms.includes(word) ||
+    table.some(({ path, args }) => path.length === 1 && path[0] === word && Object.keys(args).length > 0)
+  );
 }
 
 /** Maps each of the space-separated `words` to `replacement`. */

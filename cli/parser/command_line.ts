@@ -4,7 +4,7 @@
  */
 import { Command as Parser, Option } from "@commander-js/extra-typings";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { resolveAliases } from "./aliases.ts";
+import { resolveAliases, shortForms } from "./aliases.ts";
 import { InvalidValueError, kebabCase } from "./command.ts";
 import type { ArgumentSpecs, Command, Input, OptionSpec, OptionSpecs } from "./command.ts";
 import { globalOptions, type GlobalInput } from "./global_options.ts";
@@ -47,7 +47,12 @@ export type Invocation =
  * Parses the arguments (without the program name). Throws USAGE, with a suggestion if a similar command exists. The words
  * of a program come from `exactArgv`, which is `argv` with the original bytes in place of invalid UTF-8.
  */
-export function parseCommandLine(argv: readonly string[], table: readonly Command[], exactArgv = argv): Invocation {
+export function parseCommandLine(
+  argv: readonly string[],
+  table: readonly Command[],
+  exactArgv = argv,
+  onWarning = warn,
+): Invocation {
   // A suggestion is tested without suggestions of its own, which could lead back to the same line forever.
   const parseAlone = (line: readonly string[]) => parse(line, table, { accepts: () => false, textOf: () => null });
   const checks: LineChecks = {
@@ -57,7 +62,7 @@ export function parseCommandLine(argv: readonly string[], table: readonly Comman
       return repeatableLine(line, suggested.kind === "run" ? suggested : null);
     },
   };
-  for (const warning of checkProgramWords(exactArgv, table, checks.accepts)) warn(warning);
+  for (const warning of checkProgramWords(exactArgv, table, checks.accepts)) onWarning(warning);
   const invocation = parse(argv, table, checks);
   if (exactArgv === argv || invocation.kind !== "run" || invocation.command.programIn === undefined) return invocation;
   const exact = parse(exactArgv, table, checks);
@@ -118,8 +123,10 @@ interface Route {
   readonly command: Command;
 }
 
-/** The subcommands of `proa kv` that may be typed without `kv`. */
-export const shortForms: readonly string[] = ["get", "put", "del", "ls", "watch"];
+/** The command of `table` whose name or short form is at the start of `argv`. */
+export function commandNamedIn(argv: readonly string[], table: readonly Command[]): Command | undefined {
+  return table.flatMap(routesTo).findLast(({ words }) => words.every((word, at) => argv[at] === word))?.command;
+}
 
 function routesTo(command: Command): readonly Route[] {
   const [group, subcommand = ""] = command.path;

@@ -2,7 +2,8 @@
 import { unreachable } from "../../src/lib/assert.ts";
 import { type Command, kebabCase, type OptionSpecs } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
-import { optionFlags, shortForms } from "./command_line.ts";
+import { shortForms } from "./aliases.ts";
+import { optionFlags } from "./command_line.ts";
 import { columnsMax, pageText, paragraphsOf, type Part, type Row } from "./help_layout.ts";
 import { environmentRules, environmentSections, exitStatusRows } from "./help_subjects.ts";
 import { topicsOf } from "./help_topics.ts";

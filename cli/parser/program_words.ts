@@ -61,6 +61,14 @@ export function checkProgramWords(
   return [`the program does not get ${[...new Set(taken)].join(" and ")}, which proa reads itself; ${advice}`];
 }
 
+/** `argv` without the global options at its start. */
+export function withoutLeadingOptions(argv: readonly string[]): readonly string[] {
+  if (argv[0]?.startsWith("-") !== true) return argv;
+  const tokens = tokenize(argv, globalOptions);
+  const start = tokens.findIndex(({ kind }) => kind !== "short" && kind !== "long");
+  return start === -1 ? [] : tokens.slice(start).flatMap(({ words }) => words);
+}
+
 /** Null unless the line names a program. An unknown option before the program hides where the program begins. */
 function splitAtProgram(argv: readonly string[], table: readonly Command[]): ProgramLine | null {
   const operandsOf = (tokens: readonly Token[]) => tokens.filter(({ kind }) => kind === "operand");

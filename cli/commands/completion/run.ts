@@ -5,7 +5,7 @@ import { clusterLookup } from "./cluster_lookup.ts";
 import { bashCompletions, readBashLine } from "./bash_line.ts";
 import { scripts } from "./scripts.ts";
 import { suggest, type Completions } from "./suggestions.ts";
-import type { RequestOf } from "../index.ts";
+import { commands, type RequestOf } from "../index.ts";
 
 export async function completion({ shell, line }: RequestOf<"completion">, context: Context): Promise<void> {
   if (line.length === 0) out(scripts[shell]);
@@ -17,7 +17,7 @@ export async function completion({ shell, line }: RequestOf<"completion">, conte
  * directly. The other shells receive texts with descriptions, and quote the texts themselves.
  */
 async function complete(shell: keyof typeof scripts, line: readonly string[], context: Context): Promise<void> {
-  const sources = { table: context.commands, lookup: clusterLookup(context) };
+  const sources = { table: commands, lookup: clusterLookup(context) };
   if (shell === "bash") {
     const [typed = "", replaced = ""] = line;
     const parsed = readBashLine(typed, replaced);

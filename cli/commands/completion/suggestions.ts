@@ -1,6 +1,6 @@
 /** Finds the completions of the last word of a command line. File names are left to the shell. */
 import { type Command, kebabCase } from "../../parser/command.ts";
-import { shortForms } from "../../parser/command_line.ts";
+import { shortForms } from "../../parser/aliases.ts";
 import { groupSummaries, subjectSummaries } from "../../parser/help.ts";
 import { optionsOf, readOption, parsePartialLine, type ValueSlot, type PartialLine } from "./partial_line.ts";
 import { settingRows } from "../../../src/lib/cluster_settings.ts";

@@ -1,4 +1,5 @@
 /** `proa demo`: a cluster that lives as long as this process, with a prompt on a terminal. */
+import { commands } from "../index.ts";
 import { isatty } from "node:tty";
 import type { Context } from "../../context.ts";
 import { exitOfSignal, firstStopSignal } from "../../process/stop_signals.ts";
@@ -68,7 +69,7 @@ function promptFor({ layout }: LocalCluster, { file }: StartSuccess, context: Co
   // The ids of the nodes are known even while no node runs.
   const nodes = { ...noCompletions, words: file.servers.map(({ id }) => ({ text: String(id), description: "" })) };
   return new Prompt({
-    commands: context.commands,
+    commands,
     self: context.runtime.self,
     env,
     directory: layout.directory,

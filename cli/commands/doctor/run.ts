@@ -84,6 +84,6 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
 const styles: Record<Severity, Style> = { critical: "red", warning: "yellow", advice: "dim" };
 
 function lineOf({ severity, message, command, runsElsewhere }: Finding, context: Context): string {
-  const fix = runsElsewhere === true ? command : connectedText(commandsInLine(command, context), context);
+  const fix = runsElsewhere === true ? command : connectedText(commandsInLine(command), context);
   return `${context.output.paint(styles[severity], severity.padEnd(8))}  ${message} → ${fix}\n`;
 }

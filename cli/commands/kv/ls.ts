@@ -1,7 +1,6 @@
 /** Implements `proa kv ls`: lists keys and values page by page, or counts the keys. */
-import type { SuggestedCommand } from "../../../src/lib/errors.ts";
+import type { Hint, HintPart, SuggestedCommand } from "../../../src/lib/errors.ts";
 import { clientOf } from "../../client/client.ts";
-import { noteCommand } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonLine, out } from "../../output/output.ts";
@@ -19,7 +18,6 @@ import { pagesOf } from "../../../src/lib/pages.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
 import { parseSearch } from "../../input/key_encoding.ts";
 import { optionWords, quoteAlways } from "../../../src/lib/shell_quote.ts";
-import { type HintPart } from "../../../src/lib/errors.ts";
 
 type LsRequest = WithPrefix<RequestOf<"kv ls">>;
 
@@ -47,7 +45,7 @@ export async function list(typed: LsRequest, context: Context): Promise<void> {
     if (mode === "json") for (const kv of page.items) collected.push(kv);
     else out(page.items.map((kv) => (mode === "jsonl" ? jsonLine(kv) : listLine(kv, request.values))).join(""));
   }
-  if (isEmpty) notePattern(request, context);
+  if (isEmpty) await notePattern(request, context);
   if (mode === "json")
     out(
       jsonLine({
@@ -61,7 +59,7 @@ export async function list(typed: LsRequest, context: Context): Promise<void> {
   else if (next !== null && request.depth !== undefined) context.output.note("more may follow: raise --limit");
   else if (next !== null) {
     const lead = request.search === undefined ? "more keys follow" : "more keys may follow";
-    noteCommand([`${lead}: continue with `, continuation(next, request)], context);
+    await noteCommand([`${lead}: continue with `, continuation(next, request)], context);
   }
 }
 
@@ -103,16 +101,21 @@ async function count(request: LsRequest, context: Context): Promise<void> {
     count += page.items.length;
   }
   context.output.result({ revision, count }, () => `${count}\n`);
-  if (count === 0) notePattern(request, context);
+  if (count === 0) await notePattern(request, context);
 }
 
 /** Explains an empty listing of `app/*`, or an empty search for `*word*`. */
-function notePattern({ prefix = "", search = "", keyEncoding }: LsRequest, context: Context): void {
+async function notePattern({ prefix = "", search = "", keyEncoding }: LsRequest, context: Context): Promise<void> {
   if (search.includes("*")) context.output.note("no keys were found; --search takes plain text, and needs no *");
   const stem = prefixOfPattern(prefix);
   if (stem === null) return;
   const command = kvCommand("ls", { key: stem === "" ? undefined : stem, keyEncoding });
-  noteCommand(["no keys were found; a prefix needs no *: ", command], context);
+  await noteCommand(["no keys were found; a prefix needs no *: ", command], context);
+}
+
+/** A suggestion needs the table of all commands, which a listing otherwise does not load. */
+async function noteCommand(note: Hint, context: Context): Promise<void> {
+  (await import("../../client/suggested_commands.ts")).noteCommand(note, context);
 }
 
 interface ListPage {

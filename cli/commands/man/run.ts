@@ -9,22 +9,22 @@ import { productVersion } from "../../version.ts";
 import { replaceFiles } from "../../../src/lib/atomic_file.ts";
 import { wrapWriteErrors } from "../../../src/lib/system_errors.ts";
 import { manualPages, pageName } from "./pages.ts";
-import type { RequestOf } from "../index.ts";
+import { commands, type RequestOf } from "../index.ts";
 import { withoutCredentials } from "../../../src/lib/secrets.ts";
 
 export function man({ command, dir }: RequestOf<"man">, context: Context): void {
-  if (dir === undefined) printPage(command, context);
+  if (dir === undefined) printPage(command);
   else writePages(dir, command, context);
 }
 
-function printPage(words: readonly string[], { commands }: Context): void {
+function printPage(words: readonly string[]): void {
   const name = pageName(fullPath(words, commands));
   const page = manualPages(commands, productVersion).get(name);
   if (page === undefined) throw usageError("man", `there is no command proa ${withoutCredentials(words.join(" "))}`);
   out(page);
 }
 
-function writePages(directory: string, words: readonly string[], { commands, output }: Context): void {
+function writePages(directory: string, words: readonly string[], { output }: Context): void {
   if (words.length > 0) throw usageError("man", "--dir writes all pages and cannot be combined with a command");
   const pages = manualPages(commands, productVersion);
   wrapWriteErrors(`manual pages to ${directory}`, () => mkdirSync(directory, { recursive: true }));

@@ -1,4 +1,5 @@
 /** Implements `proa shell`: hands the connection settings to each command through its environment. */
+import { commands } from "../index.ts";
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isatty } from "node:tty";
@@ -18,7 +19,7 @@ import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts"
 import { signedInUser } from "../../client/contexts.ts";
 
 export async function shell(_request: unknown, context: Context): Promise<void> {
-  const { commands, runtime, globals, output } = context;
+  const { runtime, globals, output } = context;
   const session = {
     self: runtime.self,
     env: environmentOf(context),
