@@ -2,7 +2,6 @@
 import { type Context, timeoutMsDefault } from "../context.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { HttpClient, type HttpClientOptions } from "../../src/client/http/client.ts";
-import { Admin } from "../../src/client/admin.ts";
 import { type ChoiceListener, ClusterChoice } from "../../src/client/cluster_choice.ts";
 import { raisedLevelText } from "../../src/wire/mod.ts";
 import { warn } from "../output/output.ts";
@@ -28,10 +27,6 @@ export function clientOf(
     onLevelRaised,
     trace: (line) => context.output.trace(line),
   });
-}
-
-export function adminOf(context: Context): Admin {
-  return new Admin(() => clientOf(context));
 }
 
 /** By the list of endpoints, which can change while a command waits. */

@@ -1,7 +1,7 @@
 /** Implements `proa auth`. */
 import type { Context } from "../../context.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import type { RequestOf } from "../index.ts";
 import { durationText } from "../../../src/lib/duration.ts";

@@ -4,7 +4,7 @@ import { fieldLines, rightAligned, table } from "../../output/table.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { openTarget } from "../../../src/service/backup/open_target.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import type { BackupAccess } from "../../../src/recovery/backup_location.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { listBackups } from "../../../src/service/backup/listing.ts";

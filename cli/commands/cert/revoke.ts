@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import { tlsPathsOf } from "../../client/security.ts";
 import { connectedText } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";

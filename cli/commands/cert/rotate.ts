@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Json } from "../../../src/api/types.ts";
 import type { Context } from "../../context.ts";
-import { adminOf, clientOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
+import { clientOf } from "../../client/client.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
 import type { RequestOf } from "../index.ts";
 import { durationText } from "../../../src/lib/duration.ts";

@@ -1,7 +1,8 @@
 /** `proa cluster compact`. */
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
-import { adminOf, clientOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
+import { clientOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
 import { warn } from "../../output/output.ts";
 import { listKeys } from "../../../src/client/http/kv_requests.ts";

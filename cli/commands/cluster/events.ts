@@ -1,6 +1,7 @@
 /** `proa cluster events`: merges the past and live events of all nodes into one timeline. */
 import type { Context } from "../../context.ts";
-import { clientOf, adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
+import { clientOf } from "../../client/client.ts";
 import { ClusterEvents, type EventServer } from "../../client/cluster_events.ts";
 import { attemptsOf, type Survey } from "../../../src/api/cluster_view.ts";
 import { endpointsOf } from "../../client/endpoints.ts";

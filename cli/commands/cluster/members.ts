@@ -10,7 +10,7 @@ import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { connectedText, noteCommand } from "../../client/suggested_commands.ts";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
 import { recentScrubsText, unverifiedText } from "../../../src/api/scrub_text.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";

@@ -13,7 +13,7 @@ import {
 import { type Hint, proa, ProaError } from "../../../src/lib/errors.ts";
 import { sizeBytes, sizeText } from "../../../src/lib/size.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";

@@ -3,7 +3,7 @@ import { existsSync, fchmodSync, fstatSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { connectionSummary } from "./connection_details.ts";
 import { failWithoutPassword } from "../../input/password.ts";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { tlsPathsOf } from "../../client/security.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";

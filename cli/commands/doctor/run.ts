@@ -19,7 +19,7 @@ import { cachedScrubsText, lastScrubsText } from "../../../src/api/scrub_text.ts
 import { unfinishedScrubFindings } from "../../../src/doctor/checks/scrubs.ts";
 import { replicaValueFindings } from "../../../src/doctor/checks/replica_values.ts";
 import { sizeText } from "../../../src/lib/size.ts";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import type { RequestOf } from "../index.ts";
 
 /** Throws CHECK_FAILED if a finding needs attention, whether or not the cluster is healthy. */

@@ -1,5 +1,6 @@
 /** Implements `proa kv history`: selects the revisions, and prints the versions of a key, newest first. */
-import { adminOf, clientOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
+import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { parseBound, parseKey } from "../../input/key_encoding.ts";

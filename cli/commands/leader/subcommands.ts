@@ -1,5 +1,6 @@
 /** The subcommands of `proa leader`. */
-import { clientOf, adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
+import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { assessHealth, attemptsOf, clusterView, roleLines, type Survey } from "../../../src/api/cluster_view.ts";

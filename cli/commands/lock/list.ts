@@ -1,5 +1,5 @@
 /** `proa locks`: lists the holders and waiters of locks. */
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { escapeText } from "../../output/escape.ts";

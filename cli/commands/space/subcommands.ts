@@ -8,7 +8,7 @@ import type { Admin } from "../../../src/client/admin.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import type { RequestOf } from "../index.ts";
 import { sizeText } from "../../../src/lib/size.ts";
 

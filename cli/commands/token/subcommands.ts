@@ -5,7 +5,7 @@ import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { readText } from "../../input/text_file.ts";
 import { table } from "../../output/table.ts";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import type { RequestOf } from "../index.ts";
 import { asProaError, proa, ProaError } from "../../../src/lib/errors.ts";
 import { readOnce } from "../../../src/lib/pipes.ts";

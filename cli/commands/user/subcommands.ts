@@ -6,7 +6,7 @@ import { table } from "../../output/table.ts";
 import { permissionCells } from "../role/permission_text.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import type { Json } from "../../../src/api/types.ts";
-import { adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
 import type { RequestOf } from "../index.ts";
 import { givenCredentials } from "../../../src/client/contexts.ts";
 import { escapeName } from "../../output/escape.ts";

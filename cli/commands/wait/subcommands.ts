@@ -1,5 +1,6 @@
 /** The subcommands of `proa wait`, which poll the cluster. `wait key` then watches it. */
-import { clientOf, adminOf } from "../../client/client.ts";
+import { adminOf } from "../../client/admin.ts";
+import { clientOf } from "../../client/client.ts";
 import { attemptsOf, assessHealth, hasQuorumSupport, roleLines } from "../../../src/api/cluster_view.ts";
 import { attemptOf } from "../../../src/api/endpoints.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
