@@ -15,12 +15,13 @@ stop() {
 }
 trap stop EXIT
 
-# The way in which a file entered the page cache changes its start by a tenth, so every program is a fresh copy.
 mkdir "$work/bin"
 cp "$root/dist/proa" "$(command -v etcdctl)" "$work/bin"
 if [ $# -ge 2 ]; then cp "$2" "$work/bin/earlier"; fi
 touch "$work/empty.ts"
 (cd "$work" && bun build empty.ts --compile --bytecode --outfile=built >/dev/null && cp built bin/empty)
+# A file that was just written starts up to 15% faster than one that was read from disk, so the copies leave the page cache.
+for program in "$work"/bin/*; do sync "$program" && dd if="$program" iflag=nocache count=0 status=none; done
 
 unset "${!PROA_@}" "${!ETCD@}" "${!XDG_@}"
 export ETCDCTL_API=3
