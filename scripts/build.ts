@@ -15,6 +15,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
+import { isBuiltin } from "node:module";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -37,10 +38,29 @@ export function buildBinary(): string {
 
 /** The target of each `import()` in the executable, and the name of the chunk that it was compiled to. */
 export function lazyModules(): readonly { readonly source: string; readonly chunk: string }[] {
-  const { outputs } = JSON.parse(readFileSync(metafile, "utf8")) as Bun.BuildMetafile;
-  return Object.entries(outputs).flatMap(([path, { entryPoint }]) =>
+  return Object.entries(readMetafile().outputs).flatMap(([path, { entryPoint }]) =>
     entryPoint === undefined || !path.endsWith(".js") ? [] : { source: entryPoint, chunk: basename(path) },
   );
+}
+
+/** The source files in these chunks of the executable, and the built-in modules that they import when they load. */
+export function modulesIn(chunks: readonly string[]): {
+  readonly sources: readonly string[];
+  readonly builtins: readonly string[];
+} {
+  const { inputs, outputs } = readMetafile();
+  const sources = Object.entries(outputs)
+    .filter(([path]) => chunks.includes(basename(path)))
+    .flatMap(([, chunk]) => Object.entries(chunk.inputs))
+    .flatMap(([source, { bytesInOutput }]) => (bytesInOutput > 0 ? source : []));
+  const builtins = sources
+    .flatMap((source) => inputs[source]?.imports ?? [])
+    .flatMap(({ path, kind }) => (kind !== "dynamic-import" && isBuiltin(path) ? path.replace(/^node:/, "") : []));
+  return { sources, builtins: [...new Set(builtins)] };
+}
+
+function readMetafile(): Bun.BuildMetafile {
+  return JSON.parse(readFileSync(metafile, "utf8")) as Bun.BuildMetafile;
 }
 
 /** Builds the bundle for Deno if it is out of date, and returns its path. */
