@@ -1,6 +1,6 @@
 /** Parses and runs one command line, and ends the process with its exit status. */
 import { runCommand } from "./commands/implementations.ts";
-import { allCommands, dailyCommandIn } from "./commands/load.ts";
+import { allCommands, parseArguments } from "./commands/load.ts";
 import { printVersion } from "./commands/version.ts";
 import { createContext, type Environment, type Globals } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
@@ -50,7 +50,7 @@ export async function main(runtime: Runtime): Promise<never> {
   try {
     const isLossy = argv.some((word) => word.includes("\uFFFD"));
     const exactArgv = isLossy ? (await runtime.launcher()).exactArguments(argv) : argv;
-    invocation = await parseArguments(argv, exactArgv, parserWarnings);
+    invocation = await parseArguments(argv, exactArgv);
     if (invocation.kind === "run" && invocation.command.programIn !== undefined) await runtime.launcher();
     if (invocation.kind === "run" && traitsOf(invocation.command, invocation.input).queuesOutput)
       (await import("./output/queued_output.ts")).queueOutput();
@@ -63,27 +63,6 @@ export async function main(runtime: Runtime): Promise<never> {
     fail(error);
   }
   process.exit(0);
-}
-
-/**
- * A valid line of a daily command is parsed against its own declaration alone. An error may suggest any command, so it
- * comes from the whole table. `parserWarnings` is the list in which the parsers of values collect their warnings.
- */
-async function parseArguments(
-  argv: readonly string[],
-  exactArgv: readonly string[],
-  parserWarnings: string[],
-): Promise<Invocation> {
-  const daily = await dailyCommandIn(argv);
-  const lineWarnings: string[] = [];
-  const collect = (warning: string): void => void lineWarnings.push(warning);
-  const invocation = daily && unlessFailed(() => parseCommandLine(argv, [daily], exactArgv, collect));
-  if (invocation?.kind === "run") {
-    for (const warning of lineWarnings) warn(warning);
-    return invocation;
-  }
-  parserWarnings.length = 0;
-  return parseCommandLine(argv, await allCommands(), exactArgv);
 }
 
 interface ProcessContext {

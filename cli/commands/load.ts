@@ -1,7 +1,18 @@
-/** Loads the declarations of commands. The whole table takes longer to build than a request takes. */
+/** Loads the declarations that a command line needs. Building the whole table takes longer than a request. */
 import type { Command } from "../parser/command.ts";
-import { commandNamedIn } from "../parser/command_line.ts";
+import { commandNamedIn, type Invocation, parseCommandLine } from "../parser/command_line.ts";
 import { withoutLeadingOptions } from "../parser/program_words.ts";
+import { unlessFailed } from "../../src/lib/errors.ts";
+
+/**
+ * {@link parseCommandLine} with the declarations that `argv` needs. A valid line of a daily command needs only its own.
+ * An error may suggest any command, so it comes from the whole table.
+ */
+export async function parseArguments(argv: readonly string[], exactArgv: readonly string[]): Promise<Invocation> {
+  const daily = await dailyCommandIn(argv);
+  const invocation = daily && unlessFailed(() => parseCommandLine(argv, [daily], exactArgv));
+  return invocation?.kind === "run" ? invocation : parseCommandLine(argv, await allCommands(), exactArgv);
+}
 
 export async function allCommands(): Promise<readonly Command[]> {
   return (await import("./index.ts")).commands;

@@ -47,12 +47,7 @@ export type Invocation =
  * Parses the arguments (without the program name). Throws USAGE, with a suggestion if a similar command exists. The words
  * of a program come from `exactArgv`, which is `argv` with the original bytes in place of invalid UTF-8.
  */
-export function parseCommandLine(
-  argv: readonly string[],
-  table: readonly Command[],
-  exactArgv = argv,
-  onWarning = warn,
-): Invocation {
+export function parseCommandLine(argv: readonly string[], table: readonly Command[], exactArgv = argv): Invocation {
   // A suggestion is tested without suggestions of its own, which could lead back to the same line forever.
   const parseAlone = (line: readonly string[]) => parse(line, table, { accepts: () => false, textOf: () => null });
   const checks: LineChecks = {
@@ -62,7 +57,7 @@ export function parseCommandLine(
       return repeatableLine(line, suggested.kind === "run" ? suggested : null);
     },
   };
-  for (const warning of checkProgramWords(exactArgv, table, checks.accepts)) onWarning(warning);
+  for (const warning of checkProgramWords(exactArgv, table, checks.accepts)) warn(warning);
   const invocation = parse(argv, table, checks);
   if (exactArgv === argv || invocation.kind !== "run" || invocation.command.programIn === undefined) return invocation;
   const exact = parse(exactArgv, table, checks);
