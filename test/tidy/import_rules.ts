@@ -129,7 +129,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   { from: /^src\/service\/backup\//, to: /^src\/host\/sandbox\.ts$/, because: "a unit can hide the backup directory" },
   { from: /^src\/raft_app\/codec\.ts$/, to: /^node:buffer$/, because: "a Buffer arrives as a Buffer" },
-  { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
+  {
+    from: /^src\/lib\/checksum\.ts$/,
+    to: /^node:(process|zlib)$/,
+    because: "CRC-32 in native code, loaded on first use",
+  },
   {
     from: /^src\/(client|service)\//,
     to: /^src\/runtime\/(platform|fetch_failure)\.ts$/,
