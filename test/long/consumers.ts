@@ -121,7 +121,7 @@ export function expectBundleToRun(
     const contents = `${sourceOf(consumer, format)}main().then(() => console.log("done"));`;
     const { warnings } = await build({
       stdin: { contents, resolveDir: project ?? root },
-      plugins: project === null ? [sourceEntries] : [],
+      ...(project === null && { plugins: [sourceEntries], target: "node20.19" }), // the sources have `using`
       ...{ bundle: true, platform: "node", format, minify, outfile, logLevel: "silent" },
     });
     expect({ project, format, minify, warnings, ...(await runConsumer(node, [outfile], directory)) }).toEqual({
