@@ -1,11 +1,9 @@
 /** The shop's web server: `GET /` returns the prices in cents, and `POST /tea` orders tea. */
 import { createServer, type IncomingMessage } from "node:http";
 import { connectFromEnv } from "proa";
-import { z } from "zod";
 
 const client = connectFromEnv();
-const Prices = z.record(z.string(), z.coerce.number().int().positive());
-let prices: z.infer<typeof Prices> = {};
+let prices: Record<string, number> = {};
 
 async function respond({ method, url = "/" }: IncomingMessage): Promise<[status: number, body: string]> {
   if (method === "GET") return [200, JSON.stringify(prices)];
@@ -24,8 +22,9 @@ const server = createServer((request, response) => {
 });
 
 for await (const values of client.prefix("shop/prices/").follow()) {
-  const parsed = Prices.safeParse(Object.fromEntries(values));
-  if (parsed.success) prices = parsed.data;
-  else console.error(`keeping the previous prices:\n${z.prettifyError(parsed.error)}`);
+  const parsed = [...values].map(([item, text]) => [item, Number(text)] as const);
+  const invalid = parsed.find(([, cents]) => !Number.isSafeInteger(cents) || cents <= 0);
+  if (invalid === undefined) prices = Object.fromEntries(parsed);
+  else console.error(`keeping the previous prices: the price of ${invalid[0]} is not a positive integer`);
   if (!server.listening) server.listen(8000, "127.0.0.1");
 }
