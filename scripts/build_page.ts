@@ -3,17 +3,10 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
+import pagePackages from "./page_packages.json" with { type: "json" };
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const bundleFile = join(root, "src", "ui", "bundle.ts");
-
-/** The packages whose code is in the page. */
-export const pagePackages = [
-  ...["preact", "@preact/signals", "@preact/signals-core", "uplot", "diff"],
-  ...["commands", "lang-json", "lang-yaml", "language", "state", "view"].map((name) => `@codemirror/${name}`),
-  ...["common", "highlight", "json", "lr", "yaml"].map((name) => `@lezer/${name}`),
-  ...["@marijn/find-cluster-break", "crelt", "style-mod", "w3c-keyname"],
-];
 
 const folder = "src/ui/page";
 

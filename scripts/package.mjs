@@ -1,19 +1,17 @@
 /**
- * Compiles the npm package to `dist/npm`: ES modules, a CommonJS copy, and the public type declarations. npm runs this
- * script before it packs a clone, and with the argument `prepare` after it installs the dependencies.
+ * Builds the npm package in `dist/npm`: ES modules, a CommonJS copy, the libraries that they use, and the public type
+ * declarations. npm runs this script before it packs a clone, and with the argument `prepare` after it installs the
+ * dependencies. docs/internals/design.md gives the reasons.
  */
 import { spawnSync } from "node:child_process";
-import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, posix, relative, resolve } from "node:path";
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const out = join(root, "dist", "npm");
-const commonJs = join(out, "cjs");
-/** The public entry points. */
-const entries = ["src/mod.js", "src/connect.js", "src/raft_library.js", "src/raft_testing.js"];
 
-if (process.argv[2] !== "prepare" || isInstalledElsewhere()) await build();
+if (process.argv[2] !== "prepare" || isInstalledElsewhere()) await build().catch((error) => fail(error.message));
 else if (existsSync(join(root, "node_modules", "bun"))) runNode(["scripts/run.mjs", "page"]);
 
 /** npm also runs `prepare` for `npm ci` in a clone, where the slow package build is not needed. */
@@ -24,49 +22,18 @@ function isInstalledElsewhere() {
 
 async function build() {
   runNode(["scripts/run.mjs", process.argv[2] === "prepare" ? "page" : "install"]);
+  // These modules need the installed packages.
+  const { buildCode } = await import("./package/code.mjs");
+  const { writeDeclarations } = await import("./package/declarations.mjs");
+  const { thirdPartyNotices } = await import("./package/notices.mjs");
   rmSync(out, { recursive: true, force: true });
-  runNode(["node_modules/@typescript/native/bin/tsc", "-p", "tsconfig.package.json"]);
-  rewriteLazyImports();
-  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  const manifest = { type: "module", version, sideEffects: ["./cli/node.js", "**/reflect_polyfill.js"] };
-  writeFileSync(join(out, "package.json"), `${JSON.stringify(manifest)}\n`);
-  const { buildCommonJs } = await import("./package_commonjs.mjs"); // needs the installed packages
-  await buildCommonJs({ root, from: out, to: commonJs });
-  movePublicTypes();
+  const bundled = await buildCode(out, JSON.parse(readFileSync(join(root, "package.json"), "utf8")).version);
   chmodSync(join(out, "cli", "node.js"), 0o755);
-}
-
-/** tsc leaves the `.ts` extension on some calls of `import()`, despite `rewriteRelativeImportExtensions`. */
-function rewriteLazyImports() {
-  for (const name of readdirSync(out, { recursive: true }).filter((name) => name.endsWith(".js"))) {
-    const code = readFileSync(join(out, name), "utf8");
-    writeFileSync(join(out, name), code.replace(/(\bimport\("\.[^"]+)\.ts"/g, '$1.js"'));
-  }
-}
-
-/**
- * Moves the declarations that the entry points import to the CommonJS copy, and deletes the others. The ES modules
- * re-export those declarations, so that a class has one type in a program that mixes both module kinds.
- */
-function movePublicTypes() {
-  const wanted = new Set(entries);
-  for (const module of wanted) {
-    const name = module.replace(/\.js$/, ".d.ts");
-    const types = readFileSync(join(out, name), "utf8").replace(
-      /(["'])(\.{1,2}\/[^"']+)\.ts\1/g,
-      (_all, quote, path) => {
-        wanted.add(posix.join(posix.dirname(module), `${path}.js`));
-        return `${quote}${path}.js${quote}`;
-      },
-    );
-    const head = entries.includes(module) ? '/// <reference lib="esnext.disposable" />\n' : ""; // for `using`
-    writeFileSync(join(commonJs, name), head + types);
-  }
-  for (const name of readdirSync(out, { recursive: true })) {
-    if (name.endsWith(".d.ts") && !name.startsWith("cjs")) rmSync(join(out, name));
-  }
-  for (const entry of entries)
-    writeFileSync(join(out, entry.replace(/\.js$/, ".d.ts")), `export * from "../cjs/${entry}";\n`);
+  writeFileSync(join(out, "THIRD_PARTY_NOTICES"), thirdPartyNotices("The npm package", bundled));
+  const compiled = join(out, "declarations");
+  runNode(["node_modules/@typescript/native/bin/tsc", "-p", "tsconfig.package.json", "--outDir", compiled]);
+  writeDeclarations(compiled, out);
+  rmSync(compiled, { recursive: true });
 }
 
 function runNode(args) {

@@ -8,12 +8,13 @@
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { compile, packageVersion } from "./build.ts";
-import { pageIsCurrent, pagePackages } from "./build_page.ts";
+import { pageIsCurrent } from "./build_page.ts";
 import { signAdHoc, signatureFault } from "./code_signature.ts";
+import { thirdPartyNotices } from "./package/notices.mjs";
 
 /** The platforms of a release, as its file names spell them. */
 const platforms = ["linux-x64", "linux-arm64", "linux-x64-musl", "darwin-arm64", "darwin-x64", "windows-x64"] as const;
@@ -36,11 +37,11 @@ const archived = [
 ];
 
 /** Writes a whole release to `directory` and returns the names of its executables. */
-function buildRelease(directory: string, wanted: readonly Platform[]): readonly string[] {
+async function buildRelease(directory: string, wanted: readonly Platform[]): Promise<readonly string[]> {
   mkdirSync(directory, { recursive: true });
   const names = wanted.flatMap((platform) => buildPlatform(directory, platform) ?? []);
   writeArchive(directory);
-  writeFileSync(join(directory, "THIRD_PARTY_NOTICES"), thirdPartyNotices());
+  writeFileSync(join(directory, "THIRD_PARTY_NOTICES"), await executableNotices());
   for (const name of ["LICENSE", "install.sh"]) cpSync(join(root, name), join(directory, name));
   const files = readdirSync(directory).sort();
   const sums = files.map((name) => `${sha256(join(directory, name))}  ${name}\n`);
@@ -126,27 +127,13 @@ function hasGlibc(): boolean {
   return typeof header === "object" && header !== null && "glibcVersionRuntime" in header;
 }
 
-/** The licences of all bundled packages, including transitive dependencies. */
-function thirdPartyNotices(): string {
-  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as Lockfile; // written by npm
-  const sameLicence = "The package has no licence file. The text of its licence is given for other packages here.";
-  const inPage = new Set(pagePackages.map((name) => `node_modules/${name}`));
-  const parts = Object.entries(packages)
-    .filter(([path, { dev }]) => path !== "" && (dev !== true || inPage.has(path)) && existsSync(join(root, path)))
-    .map(([path, { version, license = "see below" }]) => {
-      const files = readdirSync(join(root, path)).filter((name) => /^(licen[cs]e|copying|notice)/i.test(name));
-      if (files.length === 0 && !["Apache-2.0", "MIT"].includes(license))
-        throw new Error(`Cannot release: ${path} has no licence file`);
-      const texts = files.map((name) => readFileSync(join(root, path, name), "utf8").trim());
-      return `${path.replace(/.*node_modules\//, "")} ${version} (${license})\n\n${texts.join("\n\n") || sameLicence}\n`;
-    });
+/** The licences of the runtime and of all packages that the sources of the executable reach. */
+async function executableNotices(): Promise<string> {
+  const { metafile } = await Bun.build({ entrypoints: [join(root, "cli", "bun.ts")], target: "bun", metafile: true });
+  const files = Object.keys(metafile?.inputs ?? {}).map((path) => relative(root, path).replaceAll(sep, "/"));
   const runtime = `Bun ${Bun.version} (MIT), which links JavaScriptCore (LGPL-2) and the other libraries listed at
 https://github.com/oven-sh/bun/blob/main/LICENSE.md\n`;
-  return ["The executable contains:\n", runtime, ...parts].join(`\n${"-".repeat(80)}\n\n`);
-}
-
-interface Lockfile {
-  readonly packages: Readonly<Record<string, { version: string; license?: string; dev?: boolean }>>;
+  return thirdPartyNotices("The executable", files, [runtime]);
 }
 
 function sha256(file: string): string {
@@ -160,18 +147,18 @@ function prepareDirectory(out: string | undefined): string {
   return resolve(out ?? defaultDirectory);
 }
 
-function main(): void {
+async function main(): Promise<void> {
   const { values } = parseArgs({ options: { only: { type: "string" }, out: { type: "string" } } });
   if (values.only !== undefined && values.only !== "host") throw new Error("Cannot release: --only takes host");
   const wanted = values.only === "host" ? [hostPlatform()] : platforms;
   const directory = prepareDirectory(values.out);
   if (!pageIsCurrent()) throw new Error("Cannot release: the dashboard bundle is out of date; run npm run release");
-  for (const name of buildRelease(directory, wanted)) console.log(join(directory, name));
+  for (const name of await buildRelease(directory, wanted)) console.log(join(directory, name));
 }
 
 if (import.meta.main) {
   try {
-    main();
+    await main();
   } catch (error) {
     console.error(error instanceof Error ? error.message : error);
     process.exitCode = 1;

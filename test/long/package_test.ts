@@ -26,6 +26,12 @@ import {
   withConsumerServers,
 } from "./consumers.ts";
 import {
+  expectLeanClient,
+  expectReadableNames,
+  expectSelfContainedTypes,
+  expectSmallInstall,
+} from "./package_contents.ts";
+import {
   inLinkedProject,
   inProject,
   modulesIn,
@@ -101,7 +107,7 @@ interface Scene {
 }
 
 test.skipIf(obstacle !== null)(
-  `the npm package keeps the released declarations, and runs as a command, by import and by require${runsAllSetups ? ", in bundles and on every runtime" : ""}`,
+  `the npm package is small, keeps the released declarations, and runs as a command, by import and by require${runsAllSetups ? ", in bundles and on every runtime" : ""}`,
   async () => {
     const nodes = {
       oldestClient: await nodeBuild(nodeVersions.oldestClient),
@@ -113,6 +119,10 @@ test.skipIf(obstacle !== null)(
         commandRuns,
         entryPointsRun,
         expectReleasedApi,
+        expectSmallInstall,
+        expectLeanClient,
+        expectReadableNames,
+        expectSelfContainedTypes,
         ...(runsAllSetups ? [programsRun, bundlesRun] : []),
       ];
       const results = await Promise.allSettled(checks.map((check) => check(scene)));

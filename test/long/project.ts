@@ -1,9 +1,10 @@
-/** Projects outside of the checkout that install the npm package. Needs the package registry for what it depends on. */
+/** Projects outside of the checkout that install the npm package. Needs the package registry for the tools beside it. */
 import { expect } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import denoManifest from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
 import { installerEnvironment } from "../helpers/child_process.ts";
 import { run } from "../helpers/run.ts";
@@ -15,9 +16,7 @@ export const npm = (args: readonly string[], cwd = root) => run("npm", args, { c
 
 /** The source file of each entry point in package.json, such as `proa/client`. */
 export const sourceOfEntry: Readonly<Record<string, string>> = Object.fromEntries(
-  Object.entries(manifest.exports)
-    .filter(([path]) => path !== "./package.json")
-    .map(([path, entry]) => [join("proa", path), join(typeof entry === "string" ? entry : entry.import.bun)]),
+  Object.entries(denoManifest.exports).map(([path, source]) => [join("proa", path), join(source)]),
 );
 
 /** Why the package cannot be tested; null where it can. */
@@ -52,32 +51,25 @@ export async function inProject(
 }
 
 /**
- * Builds the package, and lays out a project as npm would, in a fraction of the time of `npm pack` and `npm install`. Only
- * the declared dependencies resolve there.
+ * Builds the package, and lays out a project as npm would, in a fraction of the time of `npm pack` and `npm install`.
+ * No other package resolves there.
  */
 export function inLinkedProject(use: (project: string) => Promise<void>): Promise<void> {
   return inTempDirectory(async (project) => {
     const built = await run("node", ["scripts/package.mjs"], { cwd: root, env: installerEnvironment });
     expect(built).toMatchObject({ status: 0 });
     const modules = join(project, "node_modules");
-    const link = (name: string, target: string): void => {
-      mkdirSync(dirname(join(modules, name)), { recursive: true });
-      symlinkSync(target, join(modules, name));
-    };
-    for (const path of ["package.json", ...manifest.files.filter((path) => !path.startsWith("!"))])
+    for (const path of ["package.json", "README.md", "LICENSE", ...manifest.files])
       cpSync(join(root, path), join(modules, "proa", path), { recursive: true });
-    for (const name of Object.keys(manifest.dependencies)) link(name, join(root, "node_modules", name));
-    link(".bin/proa", join(modules, "proa", manifest.bin));
+    mkdirSync(join(modules, ".bin"));
+    symlinkSync(join(modules, "proa", manifest.bin), join(modules, ".bin", "proa"));
     await use(project);
   });
 }
 
-/** The modules that Node.js may load: all but the CLI's entry point and the adapters for other runtimes. */
+/** The chunks that Node.js may load: all but the adapters for other runtimes. */
 export function modulesIn(directory: string): readonly string[] {
-  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
-  const modules = names.filter(
-    (name) => /^(src|cli)\/.*\.js$/.test(name) && !/^(cli\/node\.|src\/runtime\/(bun|deno))/.test(name),
-  );
-  expect(modules.length).toBeGreaterThan(300);
-  return modules.map((name) => join(directory, name));
+  const names = readdirSync(join(directory, "chunks")).filter((name) => !/^(bun|deno)/.test(name));
+  expect(names.length).toBeGreaterThan(20);
+  return names.map((name) => join(directory, "chunks", name));
 }

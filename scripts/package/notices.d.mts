@@ -1,0 +1,1 @@
+export function thirdPartyNotices(product: string, files: readonly string[], others?: readonly string[]): string;

@@ -1,0 +1,93 @@
+/** What an installed npm package contains, and what a program that only connects loads of it. */
+import { expect } from "bun:test";
+import { build } from "esbuild";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { run } from "../helpers/run.ts";
+import { root, sourceOfEntry } from "./project.ts";
+
+interface Installed {
+  readonly project: string;
+  readonly nodes: { readonly oldestClient: string };
+}
+
+const mebibyte = 1024 * 1024;
+const diskBlockBytes = 4096;
+
+/** Counts whole blocks, as most file systems do. test/package_test.ts checks that no other package is installed. */
+export async function expectSmallInstall({ project }: Installed): Promise<void> {
+  const folder = join(project, "node_modules", "proa");
+  const blocks = readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => {
+    const stats = statSync(join(folder, name));
+    return stats.isDirectory() ? 1 : Math.ceil(stats.size / diskBlockBytes);
+  });
+  expect(blocks.reduce((sum, count) => sum + count) * diskBlockBytes).toBeLessThanOrEqual(10 * mebibyte);
+  const notices = await Bun.file(join(folder, "dist", "npm", "THIRD_PARTY_NOTICES")).text();
+  for (const name of ["@smithy/core", "sorted-btree", "preact"]) expect(notices).toContain(`\n${name} `);
+}
+
+/** Classes that only a node needs. */
+const nodeCode = /\b(Raft|Store|SqliteStorage)\s*=\s*class\b|\bclass (Raft|Store|SqliteStorage)\b/;
+
+/** The files that load with the client are few and small, and a user's bundler drops the rest. */
+export async function expectLeanClient({ project }: Installed): Promise<void> {
+  const bundle = (contents: string) =>
+    build({
+      stdin: { contents, resolveDir: project },
+      ...{ bundle: true, platform: "node", format: "esm", metafile: true, write: false },
+    });
+  for (const entry of ["proa/client", "proa"]) {
+    const { inputs } = (await bundle(`import * as all from "${entry}"; console.log(all);`)).metafile;
+    const loaded = new Set(["<stdin>"]);
+    for (const path of loaded) {
+      for (const { path: target, kind, external } of inputs[path]?.imports ?? [])
+        if (kind !== "dynamic-import" && external !== true) loaded.add(target);
+    }
+    loaded.delete("<stdin>");
+    const code = [...loaded].map((path) => readFileSync(path, "utf8")).join("");
+    expect([...loaded].filter((path) => path.includes("/vendor/"))).toEqual([]);
+    expect(loaded.size).toBeLessThanOrEqual(6);
+    expect(code.length).toBeLessThan(0.4 * mebibyte);
+    expect(nodeCode.exec(code)?.[0]).toBeUndefined();
+  }
+  const textOf = async (contents: string) => (await bundle(contents)).outputFiles[0]?.text ?? "";
+  expect(await textOf('export { startNode } from "proa";')).toMatch(nodeCode);
+  for (const entry of ["proa/client", "proa"])
+    expect((await textOf(`export { connect } from "${entry}";`)).length).toBeLessThan(0.8 * mebibyte);
+}
+
+/** Stack traces and the console show these names. */
+export async function expectReadableNames({ project, nodes }: Installed): Promise<void> {
+  const program = `
+    for (const entry of ${JSON.stringify(Object.keys(sourceOfEntry))}) {
+      for (const [name, value] of Object.entries(require(entry)))
+        if (typeof value === "function") assert.equal(value.name, name);
+    }
+    assert.throws(() => require("proa").connect({ endpoints: 1 }), { stack: /at new Client .*\\n +at .*connect / });`;
+  for (const flags of [[], ["--no-experimental-require-module"]]) {
+    const finished = await run(nodes.oldestClient, [...flags, "--eval", program], { cwd: project });
+    expect(finished).toEqual({ status: 0, stdout: "", stderr: "" });
+  }
+}
+
+/** The declarations need no package but @types/node, and the stand-in for zod gives the same types as zod. */
+export async function expectSelfContainedTypes({ project }: Installed): Promise<void> {
+  const source = (path: string): string => JSON.stringify(join(root, "src", "api", path));
+  writeFileSync(
+    join(project, "declarations.mts"),
+    `${Object.keys(sourceOfEntry)
+      .map((entry) => `import "${entry}";`)
+      .join("")}
+    import type { ApiJson } from "proa";
+    import type { Schemas } from ${source("route_definition.ts")};
+    import type { Json } from ${source("types.ts")};
+    type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
+    type Different = { [Name in keyof Schemas]: Same<ApiJson<Name>, Json<Name>> extends true ? never : Name }[keyof Schemas];
+    export const none: Record<Different, true> = {};`,
+  );
+  const compiler = join(root, "node_modules", "@typescript", "native", "bin", "tsc");
+  const flags = "--strict --module nodenext --types node --noEmit --allowImportingTsExtensions".split(" ");
+  const types = ["--typeRoots", join(root, "node_modules", "@types")];
+  const compiled = await run("node", [compiler, ...flags, ...types, "declarations.mts"], { cwd: project });
+  expect(compiled).toEqual({ status: 0, stdout: "", stderr: "" });
+}
