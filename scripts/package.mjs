@@ -12,7 +12,11 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const out = join(root, "dist", "npm");
 
 if (process.argv[2] !== "prepare" || isInstalledElsewhere()) await build().catch((error) => fail(error.message));
-else if (existsSync(join(root, "node_modules", "bun"))) runNode(["scripts/run.mjs", "page"]);
+else if (hasPackages()) runNode(["scripts/run.mjs", "page"]);
+
+function hasPackages() {
+  return existsSync(join(root, "node_modules", "bun"));
+}
 
 /** npm also runs `prepare` for `npm ci` in a clone, where the slow package build is not needed. */
 function isInstalledElsewhere() {
@@ -21,7 +25,8 @@ function isInstalledElsewhere() {
 }
 
 async function build() {
-  runNode(["scripts/run.mjs", process.argv[2] === "prepare" ? "page" : "install"]);
+  // Before `prepare`, npm has installed the development dependencies of a package from git, but Bun has not.
+  runNode(["scripts/run.mjs", process.argv[2] === "prepare" && hasPackages() ? "page" : "install"]);
   // These modules need the installed packages.
   const { buildCode } = await import("./package/code.mjs");
   const { writeDeclarations } = await import("./package/declarations.mjs");
