@@ -5,7 +5,8 @@
 import { basename, dirname, posix, relative, sep } from "node:path";
 import { commandEntry, root, virtualModules } from "./settings.mjs";
 
-const client = "src/mod.ts";
+const client = "src/connect.ts";
+const mainEntry = "src/mod.ts";
 
 /** The large parts, which a process loads as a whole or not at all. */
 const parts = ["src/raft_library.ts", "src/raft_testing.ts", "src/server/store_node.ts", "cli/main.ts"];
@@ -18,7 +19,9 @@ const parts = ["src/raft_library.ts", "src/raft_testing.ts", "src/server/store_n
 function groupsOf(graph) {
   const groups = new Map([...staticImports(graph, client)].map((path) => [path, "client"]));
   const inParts = parts.map((part) => staticImports(graph, part));
-  for (const path of Object.keys(graph).filter((path) => !groups.has(path))) {
+  // A program that only connects also reaches these modules, so they must not share a file with a node's code.
+  const nearClient = new Set([...staticImports(graph, mainEntry), ...importsOf(graph, client, () => true)]);
+  for (const path of Object.keys(graph).filter((path) => !nearClient.has(path))) {
     const users = parts.filter((_part, at) => inParts[at].has(path));
     if (users.length > 0) groups.set(path, users.join());
   }
@@ -36,11 +39,13 @@ function groupsOf(graph) {
 
 /** The modules and libraries that load with `source`. */
 function staticImports(graph, source) {
+  return importsOf(graph, source, ({ kind }) => kind === "import-statement");
+}
+
+function importsOf(graph, source, isFollowed) {
   const reached = new Set([source]);
-  for (const path of reached) {
-    for (const { path: target, kind } of graph[path]?.imports ?? [])
-      if (kind === "import-statement") reached.add(target);
-  }
+  for (const path of reached)
+    for (const target of graph[path]?.imports.filter(isFollowed) ?? []) reached.add(target.path);
   return reached;
 }
 

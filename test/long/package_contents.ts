@@ -46,7 +46,7 @@ export async function expectLeanClient({ project }: Installed): Promise<void> {
     loaded.delete("<stdin>");
     const code = [...loaded].map((path) => readFileSync(path, "utf8")).join("");
     expect([...loaded].filter((path) => path.includes("/vendor/"))).toEqual([]);
-    expect(loaded.size).toBeLessThanOrEqual(6);
+    expect(loaded.size).toBeLessThanOrEqual(8);
     expect(code.length).toBeLessThan(0.4 * mebibyte);
     expect(nodeCode.exec(code)?.[0]).toBeUndefined();
   }
