@@ -13,7 +13,7 @@ import {
   virtualModules,
   write,
 } from "./settings.mjs";
-import { buildVendorFiles, dashboard, vendorFile } from "./vendor.mjs";
+import { buildVendorFiles, dashboard, polyfill, vendorFile } from "./vendor.mjs";
 
 /** Libraries that are bundled with the sources: they are on hot paths, or have a default export. */
 const inlined = /^(sorted-btree|@msgpack\/msgpack|dot-properties)(\/|$)/;
@@ -27,7 +27,7 @@ export async function buildCode(out, version) {
   const graph = metafile.inputs;
   const imported = Object.values(graph).flatMap(({ imports }) => imports.filter(({ external }) => external));
   const libraries = [...new Set(imported.map(({ path }) => path))].filter(
-    (name) => /^(?!node:)[@\w]/.test(name) && !inlined.test(name),
+    (name) => /^(?!node:)[@\w]/.test(name) && !inlined.test(name) && name !== polyfill.name,
   );
   const bundle = (entryPoints, outdir, vendor) =>
     build({
@@ -57,6 +57,7 @@ function vendored(libraries, vendor) {
     setup(bundler) {
       const external = (library) => ({ path: `${vendor}/${vendorFile(library)}`, external: true });
       bundler.onResolve({ filter: /^[@\w]/ }, ({ path }) => (libraries.includes(path) ? external(path) : null));
+      bundler.onLoad({ filter: /reflect_polyfill\.ts$/ }, () => ({ contents: "" })); // see `polyfill`
       bundler.onResolve({ filter: /\/bundle\.ts$/ }, ({ path, resolveDir }) =>
         join(resolveDir, path) === join(root, dashboard) ? external(dashboard) : null,
       );

@@ -12,6 +12,9 @@ import { bundledFiles, common, lineLimit, root, virtualModules } from "./setting
 /** The dashboard is one large string, which is shared in the same way. */
 export const dashboard = "src/ui/bundle.ts";
 
+/** These two share a file, because Bun does not run the CommonJS imports of a module in order. */
+export const polyfill = { name: "reflect-metadata", neededBy: "@peculiar/x509" };
+
 /** The file of a library, relative to the vendor folder. */
 export function vendorFile(library) {
   return library === dashboard ? "dashboard.cjs" : `${library.replace("@", "").replaceAll("/", "-")}.cjs`;
@@ -21,8 +24,8 @@ export function vendorFile(library) {
 export async function buildVendorFiles({ graph, libraries, outdir }) {
   const entries = virtualModules("library", async (library) => {
     if (library === dashboard) return compressedDashboard();
-    const names = await importedNames(graph, library);
-    return names.length === 0 ? `import "${library}";` : `export { ${names.join()} } from "${library}";`;
+    const head = library === polyfill.neededBy ? `import "${polyfill.name}";` : "";
+    return `${head}export { ${(await importedNames(graph, library)).join()} } from "${library}";`;
   });
   const { metafile } = await build({
     ...common,

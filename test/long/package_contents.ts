@@ -51,7 +51,9 @@ export async function expectLeanClient({ project }: Installed): Promise<void> {
     expect(nodeCode.exec(code)?.[0]).toBeUndefined();
   }
   const textOf = async (contents: string) => (await bundle(contents)).outputFiles[0]?.text ?? "";
-  expect(await textOf('export { startNode } from "proa";')).toMatch(nodeCode);
+  const ofNode = await textOf('export { startNode } from "proa";');
+  expect(ofNode).toMatch(nodeCode);
+  expect(ofNode.match(/import\.meta\.resolve\(.*\)/g)).toEqual(['import.meta.resolve("#bcryptjs")']); // for a worker
   for (const entry of ["proa/client", "proa"])
     expect((await textOf(`export { connect } from "${entry}";`)).length).toBeLessThan(0.8 * mebibyte);
 }

@@ -246,6 +246,8 @@ async function commandRuns({ project, nodes }: Scene): Promise<void> {
     9,
     `proa: error: Cannot run proa on Node.js ${nodeVersions.oldestClient}: it comes without SQLite`,
   ]);
+  // Bun orders the imports of the certificate code differently.
+  expect(await proaOn(process.execPath)("cert", "ca", "--dir", "pki")).toMatchObject({ status: 0 });
   for (const proa of [nodes.oldestNode, ...(runsAllSetups ? [nodes.recent] : [])].map(proaOn)) {
     try {
       expect(await proa("demo", "up", "--nodes", "1", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
