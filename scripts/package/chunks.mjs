@@ -7,9 +7,11 @@ import { commandEntry, root, virtualModules } from "./settings.mjs";
 
 const client = "src/connect.ts";
 const mainEntry = "src/mod.ts";
+/** Registers itself when it loads, so it shares no file with modules that other runtimes use. */
+const nodeRuntime = "src/runtime/node.ts";
 
 /** The large parts, which a process loads as a whole or not at all. */
-const parts = ["src/raft_library.ts", "src/raft_testing.ts", "src/server/store_node.ts", "cli/main.ts"];
+const parts = ["src/raft_library.ts", "src/raft_testing.ts", "src/server/store_node.ts", nodeRuntime, "cli/main.ts"];
 
 /**
  * Maps modules to groups. The client is one group. The modules of the parts share a group if the same parts import
@@ -21,7 +23,7 @@ function groupsOf(graph) {
   const inParts = parts.map((part) => staticImports(graph, part));
   // A program that only connects also reaches these modules, so they must not share a file with a node's code.
   const nearClient = new Set([...staticImports(graph, mainEntry), ...importsOf(graph, client, () => true)]);
-  for (const path of Object.keys(graph).filter((path) => !nearClient.has(path))) {
+  for (const path of Object.keys(graph).filter((path) => !nearClient.has(path) && path !== nodeRuntime)) {
     const users = parts.filter((_part, at) => inParts[at].has(path));
     if (users.length > 0) groups.set(path, users.join());
   }
