@@ -21,7 +21,7 @@ export function writeDeclarations(compiled, out) {
     const head = libraryEntries.includes(path) ? '/// <reference lib="esnext.disposable" />\n' : ""; // for `using`
     write(join(out, "cjs", declarationOf(path)), head + text);
   }
-  write(join(out, "cjs", declarationOf(zodTypes)), readFileSync(join(root, "scripts/package/zod_types.ts")));
+  write(join(out, "cjs", declarationOf(zodTypes)), readFileSync(join(root, "scripts/package/zod_types.d.mts")));
   for (const entry of libraryEntries)
     write(join(out, declarationOf(entry)), `export * from "../cjs/${entry.replace(/\.ts$/, ".js")}";\n`);
 }
