@@ -1,18 +1,23 @@
 /**
  * Builds the npm package in `dist/npm`: ES modules, a CommonJS copy, the libraries that they use, and the public type
- * declarations. npm runs this script before it packs a clone, and with the argument `prepare` after it installs the
- * dependencies. docs/internals/design.md gives the reasons.
+ * declarations. npm runs this script with the arguments `prepack` and `postpack` when it packs a clone, and with
+ * `prepare` after it installs the dependencies. docs/internals/design.md gives the reasons.
  */
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { replaceManifest, restoreManifest } from "./package/manifest.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const out = join(root, "dist", "npm");
+const step = process.argv[2];
 
-if (process.argv[2] !== "prepare" || isInstalledElsewhere()) await build().catch((error) => fail(error.message));
-else if (hasPackages()) runNode(["scripts/run.mjs", "page"]);
+if (step === "prepack" || step === "postpack") restoreManifest();
+if (step === "prepare" && !isInstalledElsewhere()) {
+  if (hasPackages()) runNode(["scripts/run.mjs", "page"]);
+} else if (step !== "postpack") await build().catch((error) => fail(error.message));
+if (step === "prepack") replaceManifest();
 
 function hasPackages() {
   return existsSync(join(root, "node_modules", "bun"));
@@ -26,7 +31,7 @@ function isInstalledElsewhere() {
 
 async function build() {
   // Before `prepare`, npm has installed the development dependencies of a package from git, but Bun has not.
-  runNode(["scripts/run.mjs", process.argv[2] === "prepare" && hasPackages() ? "page" : "install"]);
+  runNode(["scripts/run.mjs", step === "prepare" && hasPackages() ? "page" : "install"]);
   // These modules need the installed packages.
   const { buildCode } = await import("./package/code.mjs");
   const { writeDeclarations } = await import("./package/declarations.mjs");

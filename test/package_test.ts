@@ -4,10 +4,10 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { nodeVersions } from "./helpers/node_builds.ts";
 import { serverConsumer } from "./long/consumers.ts";
-import { root, sourceOfEntry } from "./long/project.ts";
+import { packed, root, sourceOfEntry } from "./long/project.ts";
 
 interface Manifest {
-  readonly devDependencies: Readonly<Record<string, string>>;
+  readonly dependencies: Readonly<Record<string, string>>;
   readonly engines?: { readonly node?: string };
   readonly exports: Readonly<Record<string, unknown>>;
   readonly bin: string;
@@ -16,24 +16,14 @@ interface Manifest {
 
 const manifestOf = (folder: string): Manifest => JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8"));
 
-test("the package depends on no other package", () => {
-  expect(Object.keys(manifestOf(".")).filter((field) => /^(|optional|peer)dependencies$/i.test(field))).toEqual([]);
+test("the packed package depends on no other package, and gives Bun the bundled code", () => {
+  expect(Object.keys(packed).filter((field) => /^(|optional|peer)dependencies$/i.test(field))).toEqual([]);
+  expect(JSON.stringify(packed.exports).match(/"\.\/(?!dist\/npm\/)[^"]*\.[jt]s"/g)).toBe(null);
 });
 
-test("every bundled library supports the Node.js versions that the package supports", async () => {
-  const entrypoints = [...Object.values(sourceOfEntry), "cli/main.ts"].map((path) => join(root, path));
-  const { metafile } = await Bun.build({
-    entrypoints,
-    target: "node",
-    splitting: true,
-    packages: "external",
-    metafile: true,
-  });
-  const imports = Object.values(metafile?.inputs ?? {}).flatMap((input) => input.imports.map(({ path }) => path));
-  const { devDependencies, engines } = manifestOf(".");
-  const libraries = Object.keys(devDependencies).filter((name) => imports.includes(name));
-  expect(libraries).toContain("@aws-sdk/client-s3");
-  const ranges = libraries.map((name) => [name, manifestOf(join("node_modules", name)).engines?.node]);
+test("every dependency supports the Node.js versions that the package supports", () => {
+  const { dependencies, engines } = manifestOf(".");
+  const ranges = Object.keys(dependencies).map((name) => [name, manifestOf(join("node_modules", name)).engines?.node]);
   const newer = ranges.filter(
     ([, range = "*"]) => range !== engines?.node && !/^(\*|>= ?(1?\d(\.\d+)*|20(\.0)*))$/.test(range),
   );
@@ -55,7 +45,7 @@ test("all conditions of an entry point refer to the same source file", () => {
 });
 
 test("the package includes every file that its README and docs link to, except the sources", () => {
-  const included = ["README.md", "LICENSE", ...manifestOf(".").files]; // npm always packs the first two
+  const included = ["README.md", "LICENSE", ...packed.files]; // npm always packs the first two
   included.push("src"); // the pages on the internals are for a clone
   const docs = readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" });
   const pages = ["README.md", ...docs.filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`)];

@@ -16,8 +16,6 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import denoManifest from "../../deno.json" with { type: "json" };
-import manifest from "../../package.json" with { type: "json" };
 import { latestRelease } from "../../test/helpers/released_build.ts";
 import { buildBinary } from "../build.ts";
 import { applyEdit } from "../mutants/plant.ts";
@@ -54,8 +52,7 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
       forward(checkout, path);
     for (const edit of toleratedAdditions) applyEdit(checkout, edit);
     // With the released lockfile, `npm test` would reinstall the packages of this clone.
-    copyFileSync(join(root, "package-lock.json"), join(checkout, "package-lock.json"));
-    writeFileSync(join(checkout, "package.json"), JSON.stringify(manifestWithSources()));
+    for (const path of ["package.json", "package-lock.json"]) copyFileSync(join(root, path), join(checkout, path));
     symlinkSync(join(root, "node_modules"), join(checkout, "node_modules"));
     installExecutable(checkout);
     assertCurrentProduct(checkout);
@@ -63,12 +60,6 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
   } finally {
     rmSync(checkout, { recursive: true, force: true });
   }
-}
-
-/** The released tests expect Bun to resolve the package's name to the sources. */
-function manifestWithSources(): object {
-  const entries = Object.entries(denoManifest.exports).map(([path, bun]) => [path, { import: { bun }, bun }] as const);
-  return { ...manifest, exports: { ...manifest.exports, ...Object.fromEntries(entries) } };
 }
 
 /** Replaces a released module by the module of this clone. */

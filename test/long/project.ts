@@ -1,11 +1,11 @@
 /** Projects outside of the checkout that install the npm package. Needs the package registry for the tools beside it. */
 import { expect } from "bun:test";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import denoManifest from "../../deno.json" with { type: "json" };
-import manifest from "../../package.json" with { type: "json" };
+import { packedManifest } from "../../scripts/package/manifest.mjs";
 import { installerEnvironment } from "../helpers/child_process.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -19,18 +19,31 @@ export const sourceOfEntry: Readonly<Record<string, string>> = Object.fromEntrie
   Object.entries(denoManifest.exports).map(([path, source]) => [join("proa", path), join(source)]),
 );
 
+/** The package.json that users install. */
+export const packed = JSON.parse(packedManifest(readFileSync(join(root, "package.json"), "utf8")));
+
 /** Why the package cannot be tested; null where it can. */
 export async function obstacleToRegistry(): Promise<string | null> {
   const { status } = await npm(["view", "ws", "version", "--fetch-retries=0", "--fetch-timeout=10000"]);
   return status === 0 ? null : "the package registry cannot be reached";
 }
 
+/** Builds the package into `folder`. `npm pack` would replace the package.json that other tests are reading. */
+async function layOutPackage(folder: string): Promise<void> {
+  const built = await run("node", ["scripts/package.mjs"], { cwd: root, env: installerEnvironment });
+  expect(built).toMatchObject({ status: 0 });
+  for (const path of ["README.md", "LICENSE", ...packed.files])
+    cpSync(join(root, path), join(folder, path), { recursive: true });
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ ...packed, scripts: {} }));
+}
+
 /** Builds the package, and runs `use` with the path of its tarball. */
-export function withPackedPackage(use: (packed: string) => Promise<void>): Promise<void> {
+export function withPackedPackage(use: (tarball: string) => Promise<void>): Promise<void> {
   return inTempDirectory(async (target) => {
-    expect(await npm(["pack", "--pack-destination", target])).toMatchObject({ status: 0 });
-    const [packed = ""] = readdirSync(target);
-    await use(join(target, packed));
+    await layOutPackage(join(target, "package"));
+    const { status, stdout } = await npm(["pack", "./package"], target);
+    expect(status).toBe(0);
+    await use(join(target, stdout.trim()));
   });
 }
 
@@ -56,13 +69,10 @@ export async function inProject(
  */
 export function inLinkedProject(use: (project: string) => Promise<void>): Promise<void> {
   return inTempDirectory(async (project) => {
-    const built = await run("node", ["scripts/package.mjs"], { cwd: root, env: installerEnvironment });
-    expect(built).toMatchObject({ status: 0 });
     const modules = join(project, "node_modules");
-    for (const path of ["package.json", "README.md", "LICENSE", ...manifest.files])
-      cpSync(join(root, path), join(modules, "proa", path), { recursive: true });
+    await layOutPackage(join(modules, "proa"));
     mkdirSync(join(modules, ".bin"));
-    symlinkSync(join(modules, "proa", manifest.bin), join(modules, ".bin", "proa"));
+    symlinkSync(join(modules, "proa", packed.bin), join(modules, ".bin", "proa"));
     await use(project);
   });
 }
