@@ -1,5 +1,5 @@
 /** An HTTP watch without changes keeps its promises, but reads nothing of its own. */
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { basic, enableUsers, passwords, send } from "./users.ts";
@@ -21,12 +21,15 @@ test("idle watches get a comment every three seconds, and share their reads of t
   inVirtualTime(async ({ world, follower, client }) => {
     const streams = [];
     for (let at = 0; at < 50; at++) streams.push(await open(`${follower.url}/v1/watch?key=k${at}`));
-    const reads = spyOn(follower.service.context.node, "read");
+    const { node } = follower.service.context;
+    const read = node.read.bind(node);
+    let reads = 0;
+    node.read = (...args) => (reads++, read(...args));
     await world.sleep(31_000);
     expect(new Set(streams.map(({ blocks }) => blocks.join()))).toEqual(
       new Set([Array(11).fill(": revision 1").join()]),
     );
-    expect(reads.mock.calls.length).toBeWithin(10, 4 * 31); // at most four a second
+    expect(reads).toBeWithin(10, 4 * 31); // at most four a second
     await client.put("k7", "new");
     await until(() => streams[7].blocks.at(-1).includes('"value":"new"'));
   }));
