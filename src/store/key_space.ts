@@ -239,7 +239,7 @@ export class KeySpace {
     this.retained.afterCompaction();
     yield* inSteps((keysMax) => this.leases.aliases.compact(target, keysMax), budget);
     yield* inSteps((keysMax) => this.times.compact(target, keysMax), budget);
-    this.versions.defragment();
+    while (this.versions.defragment()) yield;
   }
 
   /** Drops changes that are compacted, at most `limit`. Returns how many. */

@@ -102,13 +102,14 @@ export class ValueSlabs {
     } else if (length > 0) this.free(slab, offset);
   }
 
-  /** Defragments the size classes in which most slots are free. */
-  defragment(): void {
+  /** Defragments the size classes in which most slots are free. Returns whether another call may free more. */
+  defragment(): boolean {
     let left = evacuatedSlabsMax;
     for (const sizeClass of this.classes) {
       const freeSlotsMax = freeBytesMax / sizeClass.slotBytes;
       while (left > 0 && sizeClass.slotCount - 2 * sizeClass.used > freeSlotsMax && this.evacuateOne(sizeClass)) left--;
     }
+    return left === 0;
   }
 
   private putLarge(value: Uint8Array, location: ValueLocation): void {

@@ -241,9 +241,9 @@ export class Versions {
     this.rows.free(row);
   }
 
-  /** Reclaims the memory of dropped values. */
-  defragment(): void {
-    this.slabs.defragment();
+  /** Reclaims the memory of dropped values, a few MiB at a time. Returns whether another call may reclaim more. */
+  defragment(): boolean {
+    return this.slabs.defragment();
   }
 
   /** Stores the version prepared in `data`, adding its key, value and hash. */

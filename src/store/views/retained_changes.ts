@@ -72,6 +72,8 @@ export class RetainedChanges {
   /** By key number: the id of the run with which the key is freed, or 0. */
   private keyRuns = new Int32Array(0);
   private lastId = 0;
+  /** The versions of the expired runs are freed, but not yet all of their slabs. */
+  private isDefragmenting = false;
 
   /** `free` receives what no run needs any more. */
   constructor(
@@ -157,7 +159,7 @@ export class RetainedChanges {
   }
 
   get hasExpired(): boolean {
-    return this.expired.length > 0;
+    return this.expired.length > 0 || this.isDefragmenting;
   }
 
   /** Frees up to `limit` versions and keys. */
@@ -176,7 +178,7 @@ export class RetainedChanges {
       }
     }
     if (expired.length > 0) return;
-    versions.defragment();
+    this.isDefragmenting = versions.defragment();
     if (this.runs.length === 0) this.keyRuns = new Int32Array(0);
   }
 

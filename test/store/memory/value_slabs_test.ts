@@ -120,7 +120,7 @@ describe("value slabs", () => {
     const kept = owners.filter(() => random.integer(0, 19) === 0);
     const needed = new Set(kept);
     for (const owner of owners) if (!needed.has(owner)) world.free(owner);
-    for (let i = 0; i < 20; i++) world.slabs.defragment();
+    while (world.slabs.defragment());
     expect(kept.filter((owner) => !world.isIntact(owner)).length).toBe(0);
     expect(world.slabs.heldBytes).toBeLessThan(2 * kept.length * 208 + 4_000_000);
     for (const owner of kept) world.free(owner);
