@@ -28,6 +28,9 @@ const normal: Readonly<Record<string, string>> = {
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "300",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "300",
   BUN_JSC_thresholdForOptimizeSoon: "300",
+  // Compile on one thread. A new node compiles over a thousand functions, and more threads take the cores from its requests.
+  BUN_JSC_minNumberOfWorklistThreads: "1",
+  BUN_JSC_maxNumberOfWorklistThreads: "1",
   // Keep compiled code. By default, it is discarded when it has not run for a minute or two.
   BUN_JSC_codeBlockAgingLeaseMultiplier: "1000000",
   BUN_JSC_optimizedCodeAgingQuietAllocationMB: "0",
