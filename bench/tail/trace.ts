@@ -2,7 +2,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 
@@ -34,7 +33,8 @@ const events = [
 
 /** Call it before the nodes start. The returned function ends the recording. */
 export async function startTrace(): Promise<(nodes: () => readonly TracedNode[]) => Promise<Trace>> {
-  const directory = mkdtempSync(join(tmpdir(), "proa-tail-"));
+  // On the disk of the nodes, the writes of the recording would delay their syncs.
+  const directory = mkdtempSync("/dev/shm/proa-tail-");
   const file = join(directory, "perf.data");
   // The recording runs while `cat` does, so it also ends when this process is killed.
   const args = ["record", "--quiet", "--all-cpus", "--clockid=monotonic", "--mmap-pages=64M", `--output=${file}`];
