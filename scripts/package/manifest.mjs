@@ -17,7 +17,8 @@ export function packedManifest(text) {
     key === "bun" && /^\.\/src\//.test(value) ? value.replace("./", "./dist/npm/").replace(/\.ts$/, ".js") : value,
   );
   const files = manifest.files.filter((path) => !/^!?src\b/.test(path));
-  return `${JSON.stringify({ ...manifest, files, dependencies: undefined }, null, 2)}\n`;
+  const scripts = { ...manifest.scripts, prepare: undefined }; // npm would warn of an install script
+  return `${JSON.stringify({ ...manifest, files, scripts, dependencies: undefined }, null, 2)}\n`;
 }
 
 export function replaceManifest() {

@@ -39,7 +39,7 @@ test.skipIf(obstacle !== null)(
 );
 
 test.skipIf(obstacle !== null)(
-  "npm pack leaves a clone unchanged, and its tarball installs no other package",
+  "npm pack leaves a clone unchanged, and its tarball installs no other package and runs no script",
   () =>
     inTempDirectory(async (project) => {
       const clone = join(project, "clone");
@@ -48,7 +48,8 @@ test.skipIf(obstacle !== null)(
       const tarball = readdirSync(project).find((name) => name.endsWith(".tgz"));
       expect((await run("git", ["status", "--short"], { cwd: clone })).stdout).toBe("");
       writeFileSync(join(project, "package.json"), "{}");
-      expect(await npm(["install", "--offline", `./${tarball}`], project)).toMatchObject({ status: 0 });
+      const installed = await npm(["install", "--offline", `./${tarball}`], project);
+      expect(installed).toMatchObject({ status: 0, stderr: expect.not.stringContaining("install script") });
       expect(readdirSync(join(project, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["proa"]);
     }),
   900_000,
