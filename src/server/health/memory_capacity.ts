@@ -63,8 +63,9 @@ export class MemoryCapacity {
   /** The least resident memory besides the cache since the last forced collection, and the same without work in flight. */
   private collectedBytes = 0;
   private uncachedBytesMin = 0;
-  /** The connections, streams and watches at that collection. */
+  /** The connections, streams and watches at that collection, and their peak since then. */
   private collectedHeldBytes = 0;
+  private heldBytesMax = 0;
   /** The latest resident memory besides the cache and those items. It includes garbage. */
   private sampledBytes = 0;
   /** The most that the keys, the history and the stored responses took since the last forced collection. */
@@ -273,6 +274,7 @@ export class MemoryCapacity {
     this.collectedBytes = after.residentBytes - after.cachedBytes;
     this.uncachedBytesMin = Math.max(0, this.collectedBytes - after.work.usedBytes);
     this.collectedHeldBytes = this.heldBytes;
+    this.heldBytesMax = this.heldBytes;
     const awaitsDiscard = mustDiscardCode(after) && resources.discardCode?.() === true && this.alarm === null;
     return awaitsDiscard ? 0 : bytesWithoutWork(after);
   }
@@ -288,6 +290,7 @@ export class MemoryCapacity {
     this.collectedBytes = Math.min(this.collectedBytes, residentBytes - cachedBytes);
     this.sampledBytes = residentBytes - cachedBytes - this.heldBytes;
     this.storedBytesMax = Math.max(this.storedBytesMax, storedBytes);
+    this.heldBytesMax = Math.max(this.heldBytesMax, this.heldBytes);
     return {
       limitBytes,
       residentBytes,
@@ -299,6 +302,7 @@ export class MemoryCapacity {
       alarmBytes,
       excessBytes,
       droppedBytes: this.storedBytesMax - storedBytes,
+      closedBytes: this.heldBytesMax - this.heldBytes,
       isCacheShrinking,
     };
   }

@@ -15,6 +15,8 @@ export interface ResidentSample {
   /** What the stores must drop to clear the alarm, and what they have dropped since the last collection. */
   readonly excessBytes: number;
   readonly droppedBytes: number;
+  /** How far the connections, streams and watches are below their peak since the last collection. */
+  readonly closedBytes: number;
   readonly isCacheShrinking: boolean;
 }
 
@@ -34,12 +36,18 @@ export const residentShares = {
 };
 /** Below this limit, the compiled code is a notable part of the memory. */
 const discardLimitBytes = 1024 * mebibyte;
+/**
+ * Closed connections and watches are collected once they took this share of the resident memory. The runtime collects only
+ * after allocations, so an idle node would keep them for minutes.
+ */
+const closedShare = 1 / 8;
 
 /** The runtime lets garbage grow to a fifth of the data, which must neither raise the alarm nor keep it. */
 export function isCollectionDue(sample: ResidentSample): boolean {
   const { limitBytes, residentBytes, excessBytes } = sample;
   if (sample.isCacheShrinking && residentBytes <= limitBytes) return false;
   if (residentBytes > collectionThresholdOf(sample)) return true;
+  if (sample.closedBytes > closedShare * residentBytes) return true;
   if (!sample.hasAlarm) return bytesWithoutWork(sample) > sample.alarmBytes;
   // A node that rejects puts allocates too little for the runtime to collect what the store has dropped.
   return sample.droppedBytes >= Math.min(residentShares.step * limitBytes, excessBytes > 0 ? excessBytes : Infinity);

@@ -412,3 +412,17 @@ test("connections and watches get the room that the process leaves, and their mi
   expect(measure(1350, 100)).toEqual([50, 100]);
   expect(measure(1370, 100)).toEqual([50, 100, "process_too_large"]);
 });
+
+test("garbage is collected once after many connections and watches have ended, far below the limit", () => {
+  const [machine, holdings] = [new Machine(), new Holdings()];
+  Object.assign(machine, { limit: 16_000 * mebibyte, otherBytes: 160 * mebibyte }).measure();
+  machine.capacity.memory.makeRoomFor({ usedBytes: 0, peakBytes: 0, holdings });
+  const holding = holdings.open("watches", { owner: "", connection: {} });
+  const collectionsAt = (held: number): number => {
+    holding.resize(held * mebibyte);
+    machine.measure();
+    return machine.collections;
+  };
+  expect([40, 30, 40, 30, 40].map(collectionsAt)).toEqual([0, 0, 0, 0, 0]); // clients that come and go
+  expect([25, 10, 10, 0].map(collectionsAt)).toEqual([0, 1, 1, 1]);
+});
