@@ -17,9 +17,8 @@ const normal: Readonly<Record<string, string>> = {
   // Collect only new objects until the heap has grown by about half. With 0.15 or more, the survivors of one collection
   // under write load make the next one full, and a full collection marks all compiled code.
   BUN_JSC_minEdenToOldGenerationRatio: "0.11",
-  // Allocation triggers enough collections, so the timer runs every 10 s instead of every second. A tick that finds the
-  // heap unchanged frees the garbage of the last burst, so a longer interval would keep that memory for over a minute.
-  BUN_GC_TIMER_INTERVAL: "10000",
+  // Allocation triggers enough collections, so the timer runs every 30 s instead of every second.
+  BUN_GC_TIMER_INTERVAL: "30000",
   // Reserve the last compiler tier for the hottest code, which includes loops over batches. This halves compile time.
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   BUN_JSC_ftlTierUpCounterIncrementForLoop: "15",
