@@ -21,15 +21,13 @@ test("idle watches get a comment every three seconds, and share their reads of t
   inVirtualTime(async ({ world, follower, client }) => {
     const streams = [];
     for (let at = 0; at < 50; at++) streams.push(await open(`${follower.url}/v1/watch?key=k${at}`));
-    const { node } = follower.service.context;
-    const read = node.read.bind(node);
-    let reads = 0;
-    node.read = (...args) => (reads++, read(...args));
+    const reads = (): number => follower.node.metrics(0).counted.reads;
+    const before = reads();
     await world.sleep(31_000);
     expect(new Set(streams.map(({ blocks }) => blocks.join()))).toEqual(
       new Set([Array(11).fill(": revision 1").join()]),
     );
-    expect(reads).toBeWithin(10, 4 * 31); // at most four a second
+    expect(reads() - before).toBeWithin(10, 4 * 31); // at most four a second
     await client.put("k7", "new");
     await until(() => streams[7].blocks.at(-1).includes('"value":"new"'));
   }));
