@@ -63,7 +63,13 @@ async function runFile(checkout: string, file: string, filter: readonly string[]
 async function runIn(checkout: string, command: readonly string[]): Promise<Report> {
   const child = spawn(process.execPath, [contained, ...command], {
     cwd: checkout,
-    env: { ...process.env, NO_COLOR: "1", FORCE_COLOR: undefined, UPDATE: undefined }, // UPDATE rewrites transcripts
+    env: {
+      CHROMIUM: Bun.which("chromium-headless-shell") ?? undefined, // the tests of 0.5.0 look only for a full browser
+      ...process.env,
+      NO_COLOR: "1",
+      FORCE_COLOR: undefined,
+      UPDATE: undefined, // it rewrites transcripts
+    },
     stdio: ["pipe", "ignore", "pipe"],
   });
   setTimeout(() => child.stdin.end(), fileTimeoutMs).unref();
