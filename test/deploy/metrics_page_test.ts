@@ -1,11 +1,11 @@
-/** The table in docs/operating/monitoring.md matches the metrics in the sources, which follow the Prometheus conventions. */
+/** The table in docs/reference/metrics.md matches the metrics in the sources, which follow the Prometheus conventions. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { metrics } from "../../src/service/metrics/table.ts";
 
-const page = readFileSync(new URL("../../docs/operating/monitoring.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/reference/metrics.md", import.meta.url), "utf8");
 
-test("docs/operating/monitoring.md lists every metric as the node describes it", () => {
+test("docs/reference/metrics.md lists every metric as the node describes it", () => {
   const rows = (isOfSpace: boolean): readonly string[] =>
     metrics
       .filter(({ labels = [] }) => labels.includes("space") === isOfSpace)
@@ -14,7 +14,7 @@ test("docs/operating/monitoring.md lists every metric as the node describes it",
         return `| \`${name}${others === "" ? "" : `{${others}}`}\` | ${help} |`;
       });
   const found = page
-    .split("### Metrics of a node")
+    .split("## Metrics of a node")
     .map((part) => part.split("\n").filter((line) => /^\| `(proa|process)_/.test(line)));
   expect(found).toEqual([rows(true), rows(false)]);
 });

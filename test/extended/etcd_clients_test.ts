@@ -1,4 +1,4 @@
-/** The Python and Go clients of docs/etcd.md, with Debian's packages python3-etcd3 and golang-etcd-server-dev. */
+/** The Python and Go clients of docs/reference/etcd.md, with Debian's packages python3-etcd3 and golang-etcd-server-dev. */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { freePort } from "../helpers/free_port.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
-const page = readFileSync(join(import.meta.dirname, "../../docs/etcd.md"), "utf8");
+const page = readFileSync(join(import.meta.dirname, "../../docs/reference/etcd.md"), "utf8");
 const goPath = "/usr/share/gocode";
 
 const clients = [

@@ -21,7 +21,7 @@ import { consoleBlocks } from "./console_blocks.ts";
  * "The manual" in docs/internals/testing.md lists the tests of the other pages.
  */
 const pages = [
-  { page: "etcd.md" },
+  { page: "reference/etcd.md" },
   { page: "reference/http.md" },
   { page: "reference/limits.md" },
   { page: "guides/keys.md", setup: "export PROA_EDITOR='sed -i s/8000/8080/'" },

@@ -20,7 +20,7 @@ const version = spawnSync("etcd", ["--version"], { encoding: "utf8" });
 const hasEtcd = version.status === 0;
 /** Debian's etcd 3.4 loses the deletes of the compacted revision. */
 const isOld = hasEtcd && version.stdout.includes("Version: 3.4.");
-/** The version that docs/etcd.md compares with. Only its JSON gateway matches ours, and it has two differences of its own. */
+/** The version that docs/reference/etcd.md compares with. Only its JSON gateway matches ours, and it has two differences of its own. */
 const isNewest = hasEtcd && version.stdout.includes("Version: 3.7.1");
 const files = ["kv", "txn", "lease", "watch", "auth", "maintenance", "web_socket", ...(isNewest ? ["gateway"] : [])];
 const faultOfState = /^error .*(key not found|compacted|future revision)$/;

@@ -1,5 +1,5 @@
 /**
- * All metrics of a node. test/deploy checks that docs/operating/monitoring.md lists the same metrics, and that deploy/
+ * All metrics of a node. test/deploy checks that docs/reference/metrics.md lists the same metrics, and that deploy/
  * uses only these.
  */
 import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
