@@ -59,8 +59,9 @@ test("an experiment with an unexpected result exits with 7", async () => {
   }
 });
 
-test("docs/guides/lab.md lists all experiments", async () => {
-  const manual = readFileSync(new URL("../../docs/guides/lab.md", import.meta.url), "utf8").replace(/ +/g, " ");
+test("docs/internals/watching_raft.md lists all experiments", async () => {
+  const page = new URL("../../docs/internals/watching_raft.md", import.meta.url);
+  const manual = readFileSync(page, "utf8").replace(/ +/g, " ");
   const rows = (await proa(["lab", "ls", "--output", "jsonl"])).stdout.trim().split("\n");
   expect(rows).toHaveLength(12);
   for (const row of rows) {

@@ -4,11 +4,11 @@ import { readFileSync } from "node:fs";
 import { type Facts, topics } from "../../src/events/mod.ts";
 import { snakeCase } from "../../src/lib/snake_case.ts";
 
-const manual = readFileSync(new URL("../../docs/reference/events.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../docs/internals/watching_raft.md", import.meta.url), "utf8");
 /** Tables are padded where they are edited. */
 const rows = new Set(manual.split("\n").map((line) => line.replace(/ +/g, " ")));
 
-test("docs/reference/events.md has a row for each kind", () => {
+test("docs/internals/watching_raft.md has a row for each kind", () => {
   const missing = Object.entries(topics).flatMap(([topic, kinds]) => [
     ...(rows.has(`### ${topic}`) ? [] : [`### ${topic}`]),
     ...Object.entries(kinds).flatMap(
