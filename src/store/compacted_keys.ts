@@ -1,6 +1,7 @@
 /**
- * The keys that the compacted revision changed, in order. etcd lets a watch start at that revision. Its puts can still be
- * read, and each other key in this list was deleted.
+ * Lets an etcd watch start at the compacted revision, as etcd allows. A compaction to revision R drops the list of R's
+ * changes and its tombstones, so this class keeps the names of the keys that R changed, in order. `serveCompactedRevision`
+ * in changes.ts rebuilds the events: a key that still has a version of R was put, and any other key was deleted.
  */
 import { crc32 } from "../lib/checksum.ts";
 import { keyText } from "../wire/mod.ts";
@@ -15,6 +16,7 @@ export class CompactedKeys {
     this.checksum = crc32(key, this.checksum);
   }
 
+  /** What these keys contribute to the hash by which replicas are compared. */
   hashNumbers(): readonly number[] {
     return this.keys.length === 0 ? [] : [this.keys.length, this.checksum];
   }

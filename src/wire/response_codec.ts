@@ -256,7 +256,10 @@ export function writeUnavailableRevision(
   if (isSkipped) writer.u8(1);
 }
 
-/** Reads the rest of that response. Throws COMPACTED if a restore skipped the revision. */
+/**
+ * Reads a response of `writeUnavailableRevision`, whose status and store `revision` the caller has already read. Throws
+ * COMPACTED if a restore skipped the requested revision; `action` is the verb of that error, such as "watch from".
+ */
 export function readUnavailableRevision(body: ByteReader, revision: number, action: string): UnavailableRevision {
   const [requested, compactedRevision] = [body.u53(), body.u53()];
   if (body.remaining === 0) return { revision, requested, compactedRevision };

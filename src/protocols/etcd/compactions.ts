@@ -1,4 +1,8 @@
-/** Remembers which compaction preceded the latest compaction of each space. As in etcd, a restart forgets this. */
+/**
+ * Supplies `compact_revision` for etcd's HashKV call. etcd computes a hash during each compaction, and later responds to
+ * HashKV at that revision with the stored result, which names the compaction before it. The store knows only its latest
+ * compaction, so this class records the previous one for each space. As in etcd, a restart forgets the record.
+ */
 import { written } from "../../lib/byte_writer.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { NodeService } from "../../store/groups/mod.ts";

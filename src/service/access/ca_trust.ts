@@ -126,6 +126,20 @@ export function isMemberCertificate(certificate: ClientCertificate | undefined):
   return certificate !== undefined && parseMemberName(certificate) !== null;
 }
 
+/**
+ * The first matching row decides. The handshake has already verified the certificate against this node's files.
+ *
+ * | the certificate's CA | condition | status |
+ * |---|---|---|
+ * | is trusted only for clients | the certificate is a node's | ended |
+ * | is trusted only for clients | there is no record of the CA | previous |
+ * | any | there is no record, or no rotation has happened | current |
+ * | is the record's CA | the files have a newer CA than the record | previous |
+ * | is the record's CA | | current |
+ * | is the one that the record is replacing | | previous |
+ * | is not in the record | the files have a newer CA than the record | unknown |
+ * | is not in the record | | ended |
+ */
 function statusIn(
   { authority, files, isRecordBehind }: TrustState,
   certificate: ClientCertificate,
@@ -137,7 +151,6 @@ function statusIn(
     if (isMemberCertificate(certificate)) return "ended";
     if (authority === null) return "previous";
   }
-  // Before the first rotation, the handshake has checked the only CA.
   if (authority === null || (authority.unknownTo === undefined && !isRecordBehind)) return "current";
   if (chainLeadsTo(chain, authority.cert))
     return !isRecordBehind || chainLeadsTo(chain, ownCa) ? "current" : "previous";

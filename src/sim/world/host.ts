@@ -43,7 +43,10 @@ function isDiskFailure(error: unknown): error is ProaError {
   return error instanceof ProaError && error.code === "DISK_FAILED";
 }
 
-/** A deletion that came too early shows only if the power fails before the next write is durable. */
+/**
+ * A power cut is this many times as likely just after a file is deleted. A node that deletes a file too early loses data
+ * only if the power fails before its next write is durable, and random cuts rarely fall into that interval.
+ */
 const removalFactor = 10;
 
 /** Wall clocks run fast, so that a short run records many seconds. */

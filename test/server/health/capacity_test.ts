@@ -183,7 +183,7 @@ test("the cache yields to other memory and to a lower limit before any alarm, an
   expect([machine.measure(), machine.measure(), cache.bytes < 100_000]).toEqual([[], [], true]);
 });
 
-test("memory shortens the history only for its index and small values", () => {
+test("low memory does not compact old versions whose large values can be evicted to disk", () => {
   const machine = new Machine().fill(100, 20_000, () => "key");
   const { store } = machine.subject;
   machine.measure();

@@ -31,7 +31,7 @@ export class Operator {
   private hasLostMachine = false;
   private backupKeep = 0;
 
-  /** The etcd API needs a token, while `session` calls with a password. */
+  /** A second session of the same user. It authenticates with an access token, because the etcd API accepts no password. */
   private readonly withToken: Session;
 
   constructor(private readonly session: Session) {
