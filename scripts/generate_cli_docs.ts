@@ -64,8 +64,9 @@ ${list(globalRows())}
 with 3 or 4; a waiting or long-running command exits with 124. \`PROA_TIMEOUT\` does not apply to \`node start\` and
 \`demo\`. By default, each request has 5 seconds, and reading input has no time limit.
 
-At a terminal, a command that cannot be undone asks for confirmation, and exits with 2 unless the answer is yes.
-\`--yes\` skips the question. Without a terminal, or with JSON output, only \`space rm\` and \`node recover\` need \`--yes\`.
+At an interactive shell, a command that cannot be undone asks for confirmation, and exits with 2 unless the answer is yes.
+\`--yes\` skips the question. A [script is not asked](scripts.md#questions), and needs \`--yes\` only for \`space rm\` and
+\`node recover\`.
 
 Every flag, variable, configuration key and cluster setting reads durations and sizes in the same way:
 
@@ -152,16 +153,15 @@ function commandSection(command: Command): string {
     .slice(path.length + 1);
   const args = argumentRows(command).map(([, meaning], at): Row => [usages[at] ?? "", meaning]);
   const options = Object.entries(command.options);
-  const settings = options.filter(([name, spec]) => path.join(" ") !== "node start" && isNodeSetting(name, spec));
+  const settings = options.filter(([name, spec]) => isNodeSetting(name, spec));
   const common = options.filter(([name, spec]) => commonOptions.get(name)?.description === spec.description);
   const own = options.filter((entry) => !settings.includes(entry) && !common.includes(entry));
   const flags = (entries: typeof options): string => entries.map(([name]) => `\`--${kebabCase(name)}\``).join(", ");
-  const nodeStart = link("proa node start", "proa node start");
   const bullets = [
     list([...args, ...optionRows(Object.fromEntries(own))]),
     settings.length === 0
       ? ""
-      : `- ${settings.length === settingNames.length ? "All settings" : flags(settings)}: as for ${nodeStart}`,
+      : `- ${settings.length === settingNames.length ? "All settings" : flags(settings)}: see [Node settings](settings.md#node-settings)`,
     common.length === 0 ? "" : `- ${flags(common)}: see ${link("Common options", "Common options")}`,
   ];
   return [

@@ -40,11 +40,8 @@ proa cluster set history_age=7d
 
 Each [space](../operating/spaces.md) has its own value of the settings whose scope is a space; select it with \`--space\`.
 
-Changing a setting that has a level raises an upgraded cluster to that [feature level](../operating/upgrading.md#feature-levels), so it
-fails until all members run a version that knows the setting.
-
-| Setting | Default | Range | Scope | Level | Meaning |
-|---|---|---|---|---|---|
+| Setting | Default | Range | Scope | Meaning |
+|---|---|---|---|---|
 ${[...settingRows].map(([name, row]) => clusterRow(name, row)).join("\n")}
 
 The guides explain how to choose the [retention](../guides/keys.md#retention), the [backup schedule](../operating/backups.md) and a
@@ -89,7 +86,7 @@ function clusterRow(name: string, row: ClusterSetting): string {
           : `${least} to ${most}`;
   const scope = row.id === undefined ? "cluster" : "space";
   const value = settingText(row.default, row);
-  return `| \`${name}\` | \`${value}\` | ${range} | ${scope} | ${row.level ?? ""} | ${sentence(row.description)} |`;
+  return `| \`${name}\` | \`${value}\` | ${range} | ${scope} | ${sentence(row.description)} |`;
 }
 
 function nodeRow(name: NodeSettingName): string {

@@ -185,8 +185,8 @@ export function flag(description: string, short: string | null = null): OptionSp
   };
 }
 
-/** The option `--yes` of a command that asks for confirmation at a terminal. */
-export const yesFlag = flag("do not ask for confirmation at a terminal", "y");
+/** The option `--yes` of a command that asks for confirmation. */
+export const yesFlag = flag("do not ask for confirmation", "y");
 
 interface OptionDetail {
   readonly short?: string | null;

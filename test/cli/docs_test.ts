@@ -71,5 +71,14 @@ test("the reference names every option, and describes the settings of a node onc
     const absent = Object.keys(options).filter((name) => !section.includes(`--${kebabCase(name)}`));
     expect([path, section.includes("- All settings") ? [] : absent]).toEqual([path, []]);
   }
-  expect(manual.split("`--election-timeout <").length).toBe(2);
+  expect([manual, settingsManual()].map((page) => page.split("`--election-timeout ").length - 1)).toEqual([0, 1]);
+});
+
+test("the help of backup restore begins with the procedure of the runbook", () => {
+  const { description = "", examples } = commands.find(({ path }) => path.join(" ") === "backup restore");
+  const runbook = readFileSync(join(dirname(manualPath), "../operating/recovery.md"), "utf8");
+  const [restore, start] = commandsOf(runbook.slice(runbook.indexOf("## Restore a backup")));
+  expect(restore).toMatch(/^backup restore \S+$/);
+  expect(examples[0].command).toMatch(/^proa backup restore \S+$/);
+  expect(description.split(". ")[0]).toEndWith(`proa ${start.replace("host-a --detach", "HOST")}`);
 });

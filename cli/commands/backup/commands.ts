@@ -95,10 +95,12 @@ const restore = command({
   connects: false,
   summary: "Restore a backup into the data directory of a new node",
   description:
-    "Run it once for each node, with the same file and server list, then start the nodes. It restores all spaces with their keys, history and leases, " +
-    "and the users and settings. It reports spaces that are missing from the backup. With several nodes, the new cluster's id is derived from the file, the name, the members and --salt, " +
-    "so use a different --salt to restore the same file for the same members again. " +
-    "The data directory must be empty or missing. FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup if all its backups belong to one cluster. " +
+    "For a cluster that was created with --init, restore on one host only, and start that node with: proa node start --existing --init --advertise HOST. " +
+    "The other hosts then join with the printed token, and copy the data. Each data directory must be empty or missing. " +
+    "Static: If the nodes are started with --servers instead, restore once for each node, with the same file and server list, and then start the nodes with --existing. " +
+    "Use a different --salt to restore the same file for the same servers again, or both clusters get the same id. " +
+    "Contents: A restore creates a new cluster with all spaces, their keys, history and leases, and the users and cluster settings. It reports spaces that are missing from the backup. " +
+    "Source: FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup if all its backups belong to one cluster. " +
     "--timeout limits each pause of a pipe or a download.",
   timeLimit: "step",
   args: { file: backupFile },
@@ -138,10 +140,14 @@ const restore = command({
   },
   examples: [
     {
+      command: "proa backup restore backup.snapshot",
+      description: "on one host; then proa node start --existing --init --advertise HOST, and join the other hosts",
+    },
+    {
       command:
         "proa backup restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003' --data ./n1",
       description:
-        "the first of three nodes; the same for 2 and 3, then proa node start --existing with the same flags",
+        "the first node of a static cluster; the same for 2 and 3, then proa node start --existing with the same flags",
     },
     {
       command: "proa backup restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001' --data ./n1",

@@ -94,7 +94,7 @@ const rm = command({
   path: ["context", "rm"],
   connects: false,
   summary: "Remove a context",
-  description: "Asks for confirmation at a terminal.",
+  description: "Asks for confirmation at an interactive shell.",
   args: { name: required(text, "the name of the context") },
   options: { yes: yesFlag },
   examples: [{ command: "proa context rm test", description: "certificate files are kept, unless they were imported" }],

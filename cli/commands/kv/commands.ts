@@ -124,8 +124,8 @@ const del = command({
   inSpace: true,
   summary: "Delete a key, or a range of keys",
   description:
-    "A range is deleted atomically, in one revision. At a terminal, proa asks before deleting every key, and " +
-    "prints the command that undoes the deletion of a range. Exits with 5 if there is nothing to delete, unless " +
+    "A range is deleted atomically, in one revision. At an interactive shell, proa asks before deleting every key. " +
+    "At a terminal, it prints the command that undoes the deletion of a range. Exits with 5 if there is nothing to delete, unless " +
     "--ignore-missing is given. Deleting a range keeps the entries of etcd locks.",
   args: { key: keyOrRange },
   options: {

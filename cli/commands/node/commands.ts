@@ -35,7 +35,7 @@ const start = command({
       defaultText: "$PROA_JOIN_TOKEN",
     }),
     newCa: flag("with --init on a cluster of one node: replace the CA, which invalidates all certificates and tokens"),
-    yes: { ...yesFlag, description: "with --new-ca: do not ask for confirmation at a terminal" },
+    yes: { ...yesFlag, description: "with --new-ca: do not ask for confirmation" },
     config,
     allowFaults: option("directory", pathText, "enable fault injection for tests, controlled by this directory"),
     detach: flag(

@@ -71,7 +71,7 @@ const rm = command({
   path: ["role", "rm"],
   managesAccess: true,
   summary: "Delete a role, and revoke it from all users",
-  description: "Asks for confirmation at a terminal.",
+  description: "Asks for confirmation at an interactive shell.",
   args: { name },
   options: { yes: yesFlag },
   examples: [{ command: "proa role rm app", description: "its users are kept" }],

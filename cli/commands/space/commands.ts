@@ -10,8 +10,7 @@ const create = command({
   description:
     "Each space has its own keys, revisions, leases, locks, settings, members and leader, and commits " +
     "independently. Select a space with --space NAME or PROA_SPACE. Without --voters, the space follows the voters " +
-    "of the cluster. All nodes must run a version that supports spaces: after the first space is created, older " +
-    "versions cannot take part.",
+    "of the cluster.",
   args: { name },
   options: {
     voters: option("nodes", memberListOr("all"), "the nodes that host the space and vote in it, such as 1,2,3", {
