@@ -124,6 +124,18 @@ testExample("job_queue.ts", "each queued job is processed once, by a program or 
   expect(done.toSorted()).toEqual(jobs.map((job) => `doing ${job}`));
 });
 
+test("two scripts run each job of their listings once", () =>
+  onNode(current, async ({ client, run }) => {
+    const jobs = [..."abcdefghijkl"];
+    await Promise.all(jobs.map((job) => client.put(`queue/jobs/${job}`, "")));
+    const first = run("job_worker.sh");
+    await until("a job is done", () => first.lines().length > 0);
+    const workers = [first, run("job_worker.sh")]; // its listing names jobs that the first script is about to finish
+    expect(await Promise.all(workers.map(({ ended }) => ended))).toEqual([0, 0]);
+    expect(workers.flatMap((worker) => worker.lines()).toSorted()).toEqual(jobs.map((job) => `doing ${job}`));
+    expect((await client.range({ prefix: "queue/" })).items).toEqual([]);
+  }));
+
 testExample(
   "rate_limiter.ts",
   "the rate limit is shared by all callers, and its window expires through a lease",
