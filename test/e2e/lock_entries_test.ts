@@ -281,6 +281,17 @@ test("no format imports a key that is named by its lease, even into a store that
     }
   }));
 
+test("an import recognizes the marks of leased keys in the stored sample of each format", () =>
+  onNode(async ({ proa }) => {
+    const samples = join(import.meta.dirname, "../released/leased_export");
+    for (const file of ["keys.jsonl", "keys.json --flatten", "keys.yaml", "keys.env", "keys"]) {
+      const said = await proa(`proa kv import ${samples}/${file}`);
+      expect([file, said]).toEqual([file, expect.stringContaining("skipped 1 key")]);
+      expect((await proa("proa ls")).toLowerCase()).toBe("port\n");
+      await proa("proa del --prefix '' --yes");
+    }
+  }));
+
 test("a key that is named by its lease never fails an export", () =>
   onNode(async ({ client, proa, call }) => {
     const cases = [
