@@ -245,7 +245,7 @@ export const nodeSettings = {
     sample: "2GiB",
     option: "memoryLimitBytes",
     description:
-      "the memory for keys and the cache; writes are rejected before it is exceeded; default: the limit of the container, or all memory",
+      "the memory that the whole process may use; puts are rejected before it is exceeded; default: the limit of the container, or all memory",
   },
 
   // The peer transport and TLS.

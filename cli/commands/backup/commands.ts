@@ -30,7 +30,7 @@ const save = command({
     "A pipe or a device is written to directly: check the exit status before you trust the output. " +
     "--timeout limits the wait for each space and each pause, not the whole transfer. Use --consistency stale if the cluster has lost its majority. " +
     "--data reads the newest snapshot and the whole log of a stopped node, and reports how much of it is known to be committed. " +
-    "It exits with 5 if the node did not host every space, and with 9 if corrupt entries were left out.",
+    "With --data, the command exits with 5 if the node did not host every space, and with 9 if corrupt entries were left out.",
   args: { file: required(text, "a file, a pipe or a device; - is stdout") },
   options: {
     consistency: optionOr(

@@ -72,7 +72,8 @@ const add = command({
   description:
     "Adds the node as a learner, waits until it has caught up, and promotes it. Start the node with: proa node " +
     "start --id ID --join ENDPOINTS --data DIR. Ids cannot be reused. If --timeout expires first, the node stays a " +
-    "learner: finish with proa cluster promote.",
+    "learner: finish with proa cluster promote. In a cluster that was created with --init, use proa token create instead: " +
+    "a host that joins with a token adds itself.",
   args: {
     id: required(integer(1, 0xffff_ffff), "an id that was never used in this cluster"),
     address: required(text, "the peer address, host:port"),

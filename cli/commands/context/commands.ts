@@ -41,7 +41,8 @@ const exportFile = command({
   description:
     "The file holds the endpoints of all members, the CA, the space, and the credentials of this command. It has mode " +
     "0600 and is not encrypted. With --for, it holds a new certificate for that user instead, signed with the ca.key " +
-    "next to the CA. Without such a key it holds only the user's name, and commands ask for the password.",
+    "next to the CA, which the hosts of the cluster have. Without that key, it can only name a user who has a password, " +
+    "and commands ask for the password. Nothing renews an exported certificate, so export again before it expires.",
   args: { file: optional(pathText, "the file, or - for stdout; by default NAME.json at a terminal, otherwise stdout") },
   options: {
     for: option("user", text, "export credentials for this user"),

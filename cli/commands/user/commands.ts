@@ -71,7 +71,9 @@ const rm = command({
   path: ["user", "rm"],
   managesAccess: true,
   summary: "Delete a user",
-  description: "The last user with the role root cannot be deleted while authentication is enabled.",
+  description:
+    "The last user with the role root cannot be deleted while authentication is enabled. The user's certificates work " +
+    "again if a user of that name is added later; proa cert revoke prevents that.",
   args: { name },
   options: { yes: yesFlag },
   examples: [{ command: "proa user rm ada", description: "also invalidates the user's tokens and connections" }],

@@ -67,7 +67,7 @@ export type TxnStepResult =
   | { readonly kind: "delete"; readonly deleted: number }
   | { readonly kind: "get"; readonly item: KeyValue | null }
   | { readonly kind: "range"; readonly page: RangePage }
-  /** The response exceeded the size limit: read the keys separately. */
+  /** The result exceeded the size limit of the response. The writes are applied, so read the keys separately. */
   | { readonly kind: "omitted" };
 
 export interface TxnOutcome {

@@ -93,7 +93,10 @@ export interface Replica<
   /** The `host:port` that serves the CLI and `/metrics`. */
   readonly service: string;
   readonly leadership: Leadership;
-  /** Resolves after {@link stop}. Rejects if the state machine fails, which ends the process unless it is handled. */
+  /**
+   * Resolves after {@link stop}. Rejects if the state machine or the disk fails, which ends the process unless the
+   * rejection is handled.
+   */
   readonly closed: Promise<void>;
   /** Replicates a command, retrying across leader changes. Commands take effect at most once, in the order of the calls. */
   propose(command: Command, options?: ProposeOptions): Promise<Outcome<Result>>;
