@@ -1,7 +1,7 @@
 /** The examples for the library in docs/ do what their comments say, on the runtime that runs the tests. */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expectDocumentedOutput } from "./helpers/guide_examples.ts";
 import { startNode } from "../src/mod.ts";
@@ -17,6 +17,13 @@ test("no example has a using declaration, which is a syntax error on Node.js 22"
     .filter((name) => name.endsWith(".ts"))
     .map((name) => readFileSync(join(root, "examples", name), "utf8"));
   expect([...examples, ...programs].filter((code) => /\busing \w+ =/.test(code))).toEqual([]);
+});
+
+test("the page of examples links to every file and folder of examples/", () => {
+  const page = readFileSync(join(root, "docs", "guides", "examples.md"), "utf8");
+  const paths = readdirSync(join(root, "examples"), { recursive: true, encoding: "utf8" });
+  expect(paths.length).toBeGreaterThan(10);
+  expect(paths.filter((path) => !page.includes(`](../../examples/${path.replaceAll(sep, "/")})`))).toEqual([]);
 });
 
 test("startNode reports invalid options before it starts anything", async () => {
