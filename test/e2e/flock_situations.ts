@@ -1,6 +1,6 @@
 /**
  * The situations in which proa is compared with flock(1). Each is a bash script in an empty folder, in which `$W` runs
- * a program under the lock. docs/reference/jobs.md lists every difference with the same title.
+ * a program under the lock. docs/reference/jobs.md lists the differences by their titles, unless they are minor.
  *
  * A program signals with `echo >ready`, and waits with `read <go`; both are named pipes. The script reads `ready` on
  * descriptor 7. `./idle` signals and then sleeps; a shell could lose a SIGINT between the two. `state` prints whether
@@ -15,6 +15,8 @@ export interface Situation {
   readonly flock: string;
   /** The output under proa, if it differs. */
   readonly proa?: string;
+  /** Whether the difference is too minor for the comparison in the manual. */
+  readonly isMinor?: true;
   /** Whether the situation is about holding a lock, and so does not apply to `proa run`. */
   readonly isLockOnly?: true;
   readonly needs?: "sudo" | "unshare";
@@ -36,8 +38,15 @@ export const situations: readonly Situation[] = [
     script: `$W ./absent 2>said; echo $? $(wc -l <said)`,
     flock: "69 1",
     proa: "127 1",
+    isMinor: true,
   },
-  { title: "The program is not executable", script: `touch job; $W ./job 2>said; echo $?`, flock: "69", proa: "126" },
+  {
+    title: "The program is not executable",
+    script: `touch job; $W ./job 2>said; echo $?`,
+    flock: "69",
+    proa: "126",
+    isMinor: true,
+  },
   { title: "A script without `#!`", script: `echo 'echo "$1"' >job; chmod +x job; $W ./job ran`, flock: "ran" },
   {
     title: "`$?` after a signal has killed the program",
@@ -49,6 +58,7 @@ export const situations: readonly Situation[] = [
     script: `ulimit -c unlimited; for s in TERM ABRT 40; do ${waitStatus} $W sh -c "ulimit -c 0; kill -$s \\$\\$"; echo; done`,
     flock: "exit 143 signal 0\nexit 134 signal 0\nexit 168 signal 0",
     proa: "exit 0 signal 15\nexit 0 signal 6\nexit 0 signal 40",
+    isMinor: true,
   },
   {
     title: "Arguments that are empty, look like options or are not UTF-8",
@@ -98,6 +108,7 @@ export const situations: readonly Situation[] = [
     script: `echo $(($($W ls /proc/self/fd | wc -l) - $(ls /proc/self/fd | wc -l)))`,
     flock: "1",
     proa: "0",
+    isMinor: true,
   },
   {
     title: "Ignored signals",
@@ -109,6 +120,7 @@ export const situations: readonly Situation[] = [
     script: `trap '' PIPE XFSZ; $W ${ignoredSignals}`,
     flock: "0000000001001000",
     proa: "0000000000000000",
+    isMinor: true,
   },
   {
     title: "SIGHUP under `nohup`",
@@ -141,6 +153,7 @@ export const situations: readonly Situation[] = [
       $W sh -c "trap 'echo $s; exit' $s; echo >ready; read x <&8" & read <&7; kill -$s $!; wait $!; [ $? -lt 128 ] || echo >&8; done`,
     flock: "",
     proa: "USR1\nUSR2\nALRM\nABRT",
+    isMinor: true,
   },
   {
     title: "SIGKILL to the command",
@@ -154,6 +167,7 @@ export const situations: readonly Situation[] = [
     script: `exec 2>/dev/null; set -m; sh -c '$W sh -c "kill 0"; echo the caller runs on' & set +m; wait`,
     flock: "",
     proa: "the caller runs on",
+    isMinor: true,
   },
   {
     title: "A background child outlives the program",
@@ -255,6 +269,7 @@ export const situations: readonly Situation[] = [
     script: `unshare -pf --mount-proc $W sh -c 'trap "echo cleans up; exit" TERM; kill 1; $SETTLE; echo runs on' 2>/dev/null`,
     flock: "runs on",
     proa: "cleans up",
+    isMinor: true,
     needs: "unshare",
   },
   {
@@ -262,6 +277,7 @@ export const situations: readonly Situation[] = [
     script: `unshare -pf --mount-proc $W sh -c 'id=$(cat go >/dev/null & echo $!); echo >go; $SETTLE; grep -cs "State:.Z" /proc/$id/status || echo 0'`,
     flock: "1",
     proa: "0",
+    isMinor: true,
     needs: "unshare",
   },
 ];

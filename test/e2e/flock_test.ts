@@ -81,8 +81,10 @@ for (const [at, { title, script, flock, proa = flock }] of situations.entries())
   );
 }
 
-test("the manual describes each difference", () => {
+test("the manual lists exactly the differences that are not minor", () => {
   const page = readFileSync(join(import.meta.dirname, "../../docs/reference/jobs.md"), "utf8");
-  const differences = situations.filter(({ proa }) => proa !== undefined).map(({ title }) => title);
-  expect(differences.filter((title) => !page.includes(`| ${title} |`))).toEqual([]);
+  const section = page.split(/^## /m).find((text) => text.startsWith("Compared with flock")) ?? "";
+  const [, ...listed] = [...section.matchAll(/^\| (.+?) \|/gm)].map(([, title]) => title);
+  const differences = situations.filter(({ proa, isMinor }) => proa !== undefined && !isMinor);
+  expect(listed.sort()).toEqual(differences.map(({ title }) => title).sort());
 });
