@@ -15,7 +15,7 @@ const watch = command({
     "later run resumes where this one ended and may repeat the last events; --initial then applies only to the " +
     "first run. Exits with 5 if the start revision is compacted or in the future, as after a restore. --exec " +
     "runs a shell command for each event, one at a time. The command gets the event as JSON on stdin, and the " +
-    "variables PROA_EVENT, PROA_REVISION, PROA_KEY_FILE and PROA_VALUE_FILE. JSON events have the author, if there is one, and so has PROA_AUTHOR. PROA_KEY and PROA_VALUE are set if " +
+    "variables PROA_EVENT, PROA_REVISION, PROA_KEY_FILE and PROA_VALUE_FILE. If the change has an author, the JSON and PROA_AUTHOR name it. PROA_KEY and PROA_VALUE are set if " +
     "they fit in a variable. If the command still fails after --retries, watch exits with 7. Signals are " +
     "forwarded, and the command is killed if watch is killed. --timeout ends both, with exit status 124. " +
     "--write keeps a file equal to the key, or a directory equal to --prefix. --exec then runs after each batch of " +
