@@ -14,6 +14,7 @@ export { jsonLogger, lineLogger, type LogFields, type Logger, type LogLevel } fr
 
 /** A node that runs inside this program. */
 export interface NodeHandle {
+  /** The id of this node. */
   readonly id: number;
   /** `host:port` for clients. */
   readonly service: string;
@@ -21,6 +22,7 @@ export interface NodeHandle {
   readonly replicate: string;
   /** Transfers leadership if possible, responds to pending requests, and releases ports and files. Idempotent. */
   stop(): Promise<void>;
+  /** Calls {@link stop} at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 

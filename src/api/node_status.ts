@@ -13,7 +13,7 @@ type OptionalField =
   | "accepts_strangers"
   | "unreadable";
 
-/** One node's own view, from any build. */
+/** One node's own view of the cluster: the response of `GET /api/status`. Some fields may be absent. */
 export type NodeReport = Omit<Json<"status">, OptionalField> & Partial<Pick<Json<"status">, OptionalField>>;
 
 /** The leader's view of another node. */

@@ -6,7 +6,10 @@ import type { Parameter, placeholders } from "./parameters.ts";
 
 type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;
 
-/** The JSON that the schema with this name describes. */
+/**
+ * A JSON body of the HTTP API (docs/reference/http.md), by the name of its schema. `GET /v1/openapi.json` describes the
+ * fields of every body.
+ */
 export type Json<Name> = Name extends keyof Schemas ? DeepReadonly<z.output<Schemas[Name]>> : never;
 
 type Routes = typeof allRoutes;

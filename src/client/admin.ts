@@ -21,8 +21,10 @@ import { isMisreadName } from "../lib/released_texts.ts";
 /** A member's id, name, host or address. */
 export type MemberReference = number | string;
 
+/** The timeout and the abort signal of a call of {@link Admin}. */
 export type AdminCallOptions = CallOptions;
 
+/** The options of a membership change. */
 export interface MemberChangeOptions extends AdminCallOptions {
   /** Runs the checks and returns the result, but changes nothing. */
   readonly plan?: boolean | undefined;
@@ -30,12 +32,19 @@ export interface MemberChangeOptions extends AdminCallOptions {
 
 type Options = AdminCallOptions;
 type MemberChange = Promise<Json<"memberChangeResult">>;
-type Voters = { readonly voters?: readonly MemberReference[] | null | undefined };
+/** The members that replicate a space. */
+type Voters = {
+  /** The voters of the space. With null, the space follows the voters of the cluster. */
+  readonly voters?: readonly MemberReference[] | null | undefined;
+};
 
 /** How long each further request waits for a scrub or an erasure. */
 const fileTaskWaitMs = 5000;
 
-/** The results are the JSON responses of docs/reference/http.md. Most calls need the role root. */
+/**
+ * Administers the cluster, as `client.admin`. Bodies and results are the JSON of docs/reference/http.md. Most calls
+ * need the role root.
+ */
 export class Admin {
   /** Use `Client.admin`. `clientFor` returns a client whose deadline starts now, and which stops at `signal`. */
   constructor(
@@ -49,11 +58,15 @@ export class Admin {
     return this.call("GET /api/status", {}, "ask the node for its status", options);
   }
 
+  /** Lists the members of the cluster. */
   members(options?: Options): Promise<Json<"members">> {
     return this.call("GET /v1/members", {}, "show the members", options);
   }
 
-  /** Adds a non-voting member. Its service port is by default the peer port + 1000. Start it with `join`, and then {@link promote} it. */
+  /**
+   * Adds a non-voting member. Its service port is by default the peer port + 1000. Start it with `join`, and then
+   * {@link promote} it.
+   */
   addLearner(
     { id, replicate, service }: { readonly id: number; readonly replicate: string; readonly service?: string },
     options: MemberChangeOptions = {},
@@ -106,7 +119,7 @@ export class Admin {
     return typeof member === "number" ? member : memberIdOf(member, (await this.members(limitsOf(options))).servers);
   }
 
-  /** The ids of distinct members, in ascending order. */
+  /** The ids of several members, in ascending order. Throws USAGE if the list names a member twice. */
   async idsOf(members: readonly MemberReference[], options?: Options): Promise<readonly number[]> {
     return memberIdsOf(
       members,
@@ -114,20 +127,23 @@ export class Admin {
     );
   }
 
+  /** Lists the spaces. */
   spaces(options?: Options): Promise<Json<"spaces">> {
     return this.call("GET /v1/spaces", {}, "list spaces", options);
   }
 
+  /** Describes one space. */
   space(name: string, options?: Options): Promise<Json<"space">> {
     return this.call("GET /v1/spaces/{space}", { name }, `show the space ${name}`, options);
   }
 
-  /** Without `voters`, or with null, the space follows the voters of the cluster. */
+  /** Creates the space `space.name`. Without `voters`, or with null, the space follows the voters of the cluster. */
   async createSpace(space: Omit<Json<"newSpace">, "voters"> & Voters, options?: Options): Promise<Json<"space">> {
     const body = { ...space, voters: space.voters && (await this.idsOf(space.voters, options)) };
     return this.call("POST /v1/spaces", { body }, `create the space ${space.name}`, options);
   }
 
+  /** Changes the `voters` or the `quota_bytes` of a space. A quota of 0 means no limit. */
   async changeSpace(
     name: string,
     change: Omit<Json<"spaceChange">, "voters"> & Voters,
@@ -142,10 +158,12 @@ export class Admin {
     return this.call("DELETE /v1/spaces/{space}", { name }, `remove the space ${name}`, options);
   }
 
+  /** Returns whether authentication is enabled, and the user and roles of this client. */
   auth(options?: Options): Promise<Json<"authStatus">> {
     return this.call("GET /v1/auth", {}, "show the authentication status", options);
   }
 
+  /** Enables or disables authentication. */
   setAuth(enabled: boolean, options?: Options): Promise<Json<"authEnabled">> {
     return this.call("POST /v1/auth", { body: { enabled } }, `${enabled ? "enable" : "disable"} users`, options);
   }
@@ -155,44 +173,52 @@ export class Admin {
     return this.call("POST /v1/auth/token", { body }, `sign in ${body.user}`, options);
   }
 
+  /** Lists the users. */
   users(options?: Options): Promise<Json<"users">> {
     return this.call("GET /v1/users", {}, "list users", options);
   }
 
+  /** Describes one user. */
   user(name: string, options?: Options): Promise<Json<"user">> {
     return this.call("GET /v1/users/{name}", { name }, `show user ${name}`, options);
   }
 
+  /** Adds a user with a `name`, a `password` (null for none) and optional `roles`. */
   addUser(body: Json<"newUser">, options?: Options): Promise<Json<"user">> {
     return this.call("POST /v1/users", { body }, `add user ${body.name}`, options);
   }
 
-  /** Sets the password, and grants or revokes roles. */
+  /** Sets the `password` of a user, and grants or revokes roles (`grant`, `revoke`). */
   changeUser(name: string, body: Json<"userChange">, options?: Options): Promise<Json<"user">> {
     return this.call("PATCH /v1/users/{name}", { name, body }, `change user ${name}`, options);
   }
 
+  /** Removes a user. */
   removeUser(name: string, options?: Options): Promise<Json<"removeResult">> {
     return this.call("DELETE /v1/users/{name}", { name }, `delete user ${name}`, options);
   }
 
+  /** Lists the roles. */
   roles(options?: Options): Promise<Json<"roles">> {
     return this.call("GET /v1/roles", {}, "list roles", options);
   }
 
+  /** Describes one role and its permissions. */
   role(name: string, options?: Options): Promise<Json<"role">> {
     return this.call("GET /v1/roles/{name}", { name }, `show role ${name}`, options);
   }
 
+  /** Adds a role with a `name` and optional permissions (`rights`). */
   addRole(body: Json<"newRole">, options?: Options): Promise<Json<"role">> {
     return this.call("POST /v1/roles", { body }, `add role ${body.name}`, options);
   }
 
-  /** Grants or revokes permissions. */
+  /** Grants or revokes permissions of a role (`grant`, `revoke`). */
   changeRole(name: string, body: Json<"roleChange">, options?: Options): Promise<Json<"role">> {
     return this.call("PATCH /v1/roles/{name}", { name, body }, `change role ${name}`, options);
   }
 
+  /** Removes a role. */
   removeRole(name: string, options?: Options): Promise<Json<"removeResult">> {
     return this.call("DELETE /v1/roles/{name}", { name }, `delete role ${name}`, options);
   }
@@ -202,7 +228,7 @@ export class Admin {
     return this.call("GET /v1/settings", {}, "read the settings", options);
   }
 
-  /** Returns all settings after the change. */
+  /** Changes the settings that `body` names, and returns all settings after the change. */
   changeSettings(body: Json<"settingsChange">, options?: Options): Promise<Json<"settings">> {
     // Compatibility (0.3.0): its nodes read fewer spellings, so valid values are sent in the form that nodes show.
     const values = mapSettings(body, (value, row) => readSetting(value, row, console.warn) ?? undefined);
@@ -263,14 +289,17 @@ export class Admin {
     return { missing };
   }
 
+  /** Lists the join tokens, without their secrets. */
   joinTokens(options?: Options): Promise<Json<"joinTokens">> {
     return this.call("GET /v1/join/tokens", {}, "list join tokens", options);
   }
 
+  /** Creates a join token, with which a new node can join the cluster. `ttl_ms` sets its lifetime. */
   createJoinToken(body: Json<"joinTokenRequest"> = {}, options?: Options): Promise<Json<"newJoinToken">> {
     return this.call("POST /v1/join/tokens", { body }, "create a join token", options);
   }
 
+  /** Revokes the join token with this id. */
   revokeJoinToken(id: string, options?: Options): Promise<Json<"revokedJoinToken">> {
     return this.call("DELETE /v1/join/tokens/{name}", { name: id }, "revoke the join token", options);
   }
@@ -295,7 +324,10 @@ export class Admin {
     return this.call("POST /v1/certificates", { body }, "add the certificate", options);
   }
 
-  /** Permanent. Rejects with UPGRADE_NEEDED while a member may run a build that would accept the certificate. */
+  /**
+   * Revokes a client certificate permanently. Rejects with UPGRADE_NEEDED while a member may run a build that would
+   * accept the certificate.
+   */
   revokeCertificate(body: Json<"certificateRevocation">, options?: Options): Promise<Json<"revokedCertificate">> {
     return this.call("POST /v1/certificates/revocations", { body }, "revoke the certificate", options);
   }

@@ -5,6 +5,7 @@ import type { Bytes } from "./keys/key_value.ts";
 import type { Selection } from "./keys/selection.ts";
 import type { Consistency, Operation } from "./operation.ts";
 
+/** The options of `connect`. */
 export interface ConnectOptions {
   /**
    * Service ports of some nodes, as `host:port` or `https://host:port`; the client discovers the others. The URL of a
@@ -58,8 +59,9 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** The options of a read. */
 export interface ReadOptions extends CallOptions {
-  /** Default: `linearizable`. */
+  /** How current the result must be. Default: `linearizable`. */
   readonly consistency?: Consistency | undefined;
   /** Reads at this revision, or rejects with `COMPACTED` if it is compacted. Default: the current revision. */
   readonly revision?: number | undefined;
@@ -91,6 +93,7 @@ export interface LeaseOptions {
   readonly ttlMs?: number | undefined;
 }
 
+/** The option that raises the size limits of a write. */
 export interface SizeOptions {
   /**
    * Raises the limit on a value from 1 MiB to 7.5 MiB, to write back a value that came through the etcd API. A transaction may
@@ -101,6 +104,7 @@ export interface SizeOptions {
 
 /** A write that took effect. */
 export interface WriteResult {
+  /** Distinguishes this result from a {@link ConditionFailed}. */
   readonly ok: true;
   /** The store's revision after the write. For a put, this is also the key's `modRevision`. */
   readonly revision: number;
@@ -116,12 +120,15 @@ export interface DeleteResult extends WriteResult {
 
 /** A write that changed nothing, because its condition does not hold. */
 export interface ConditionFailed {
+  /** Distinguishes this result from a write that took effect. */
   readonly ok: false;
+  /** The store's revision when the condition was checked. */
   readonly revision: number;
   /** The key's current mod revision, or 0 if the key does not exist. */
   readonly modRevision: number;
 }
 
+/** The options of `range` and `scan`. */
 export interface RangeOptions extends ReadOptions {
   /** The maximum number of items in a page. Default: as many as fit in an 8 MiB response. */
   readonly limit?: number | undefined;
@@ -134,8 +141,9 @@ export interface RangeOptions extends ReadOptions {
   readonly search?: Bytes | undefined;
 }
 
+/** The options for the history of one key. */
 export interface HistoryOptions extends CallOptions {
-  /** Default: `linearizable`. */
+  /** How current the result must be. Default: `linearizable`. */
   readonly consistency?: Consistency | undefined;
   /** Only versions older than this revision; pass the previous page's `below`. Default: start at the newest. */
   readonly below?: number | undefined;
@@ -164,6 +172,7 @@ export interface RangeHistoryOptions extends Omit<HistoryOptions, "times"> {
 /** What to watch: one key, or a range. */
 export type WatchSelection = { readonly key: Bytes } | (Selection & { readonly key?: undefined });
 
+/** The options of `watch`. */
 export interface WatchOptions {
   /** The start revision, inclusive. Default: only changes after the call. */
   readonly from?: number | undefined;
@@ -178,6 +187,7 @@ export interface WatchOptions {
   readonly only?: "put" | "delete" | undefined;
   /** Also yields progress notifications: revisions without events, from which an idle watch can be resumed. */
   readonly progress?: boolean | undefined;
+  /** Ends the watch, which throws the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 

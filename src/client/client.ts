@@ -1,6 +1,4 @@
-/**
- * The client library's main class. It finds the leader, reconnects, and retries calls by the rules of retry.ts.
- */
+/** The client library's main class. It finds the leader, reconnects, and retries calls by the rules of retry.ts. */
 import { ProaError } from "../lib/errors.ts";
 import { ClientFiles } from "../net/tls/client_files.ts";
 import { leaseError, readGrantedLease, type KeyRange } from "../wire/mod.ts";
@@ -439,15 +437,17 @@ export class Client {
     if (options !== undefined) return Promise.resolve();
   }
 
+  /** Calls {@link close} at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }
 
+  /** Calls `close({ release: true })` at the end of an `await using` block, and ignores an outage. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close({ release: true }).catch(ignoreOutage);
   }
 
-  /** Runs an operation that has no method of its own. Rejects as all calls do. */
+  /** Runs an operation that has no method of its own. Rejects as all calls do. @internal */
   run<T>(operation: Operation<T>, options: CallOptions = {}): Promise<T> {
     const { timeoutMs = this.timeoutMs, signal = null } = options;
     return this.pipeline.run(operation, { timeoutMs: checkedTimeout(timeoutMs), signal, pin: HistoryPin.of(options) });

@@ -6,10 +6,13 @@ import { splitEndpoints } from "../api/endpoints.ts";
 import { invalidCall } from "./outcomes.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
 
+/**
+ * The options of `connectFromEnv`. An option that is left out comes from the environment before its default applies.
+ */
 export interface EnvironmentOptions extends ConnectOptions {
   /** The saved context to use. Default: the connection file in PROA_CONNECTION, PROA_CONTEXT, or the current context. */
   readonly context?: string;
-  /** Default: `process.env`. */
+  /** The environment variables to read. Default: `process.env`. */
   readonly env?: Variables;
 }
 

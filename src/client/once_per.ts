@@ -29,6 +29,7 @@ import {
   withOverwrittenClaim,
 } from "./period_record.ts";
 
+/** The options of `oncePer`, which include those of its lock. */
 export interface OncePerOptions extends Omit<LockOptions, "holders"> {
   /** With false, the call skips the job instead of waiting for the lock. */
   readonly wait?: boolean | undefined;
@@ -36,10 +37,12 @@ export interface OncePerOptions extends Omit<LockOptions, "holders"> {
   readonly onUndoFailed?: ((error: ProaError) => void) | undefined;
 }
 
-/** `period` is the start of the period. */
+/** The function that `oncePer` runs while it holds `lock`. `period` is the start of the period. */
 export type Job<T> = (lock: Lock, period: Date) => T | Promise<T>;
 
-/** A job is skipped if the period is claimed, or with `wait: false` if the lock is held. */
+/**
+ * Whether `oncePer` ran the job. A job is skipped if the period is claimed, or with `wait: false` if the lock is held.
+ */
 export type OncePerResult<T> =
   | { readonly ran: true; readonly period: Date; readonly value: T }
   | {

@@ -9,7 +9,7 @@ import type { Json } from "../api/types.ts";
 
 const termsShown = 8;
 
-/** The part of `GET /api/status` that does not depend on the kind of state machine. */
+/** The part of the response of `GET /api/status` that does not depend on the kind of state machine. */
 export interface ReplicaStatus extends Omit<Json<"status">, StoreField | "role" | "transport"> {
   readonly role: Role;
   readonly revision: number;

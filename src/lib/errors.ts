@@ -42,7 +42,7 @@ export function wrongFormatIn(error: unknown): WrongFormatError | null {
 /** Bytes that a newer program may have written: they are undamaged, but this version cannot read them (rule X4). */
 export class UnknownVersionError extends CorruptError {}
 
-/** Whether the command that failed took effect: a caller must know it before it retries. */
+/** Whether the call that failed took effect. A caller must know this before it retries. */
 export type Applied = "no" | "unknown" | "yes";
 
 /**
@@ -98,6 +98,10 @@ export const exitOfCode = {
   WAIT_TIMEOUT: 124,
 } as const;
 
+/**
+ * The kind of a failure. The CLI, the HTTP API and the library use the same codes.
+ * @useDeclaredType
+ */
 export type ErrorCode = keyof typeof exitOfCode;
 
 /** Why a backup target in S3 cannot be used, if the cause is not the store itself. */
@@ -141,6 +145,10 @@ export const errorReasons = [
   ...targetCauses,
 ] as const;
 
+/**
+ * A cause that a program can tell apart from others with the same {@link ErrorCode}.
+ * @useDeclaredType
+ */
 export type ErrorReason = (typeof errorReasons)[number];
 
 /** Why an endpoint did not serve a request. */
@@ -163,11 +171,17 @@ export const attemptCauses = [
   "rejected",
 ] as const;
 
+/**
+ * Why an endpoint did not serve a request.
+ * @useDeclaredType
+ */
 export type AttemptCause = (typeof attemptCauses)[number];
 
 /** One failed attempt to reach an endpoint. */
 export interface Attempt {
+  /** The address that the client tried. */
   readonly endpoint: string;
+  /** Why the attempt failed. */
   readonly cause: AttemptCause;
   /** The cause in words. */
   readonly message: string;
@@ -175,9 +189,11 @@ export interface Attempt {
 
 /** The permission that a denied request needs. */
 export interface Permission {
+  /** The user whose request was denied. */
   readonly user: string;
-  /** `root` is the role of that name. */
+  /** The missing access. `root` is the role of that name. */
   readonly access: "read" | "write" | "root";
+  /** The space of the keys. */
   readonly space?: string | undefined;
   /** One key or the start of a range, percent-encoded as in a URL. Omitted if the user may not know the key. */
   readonly key?: string | undefined;
@@ -189,9 +205,11 @@ export interface Permission {
 
 /** A command for the user to run, as an argument list that begins with the program. */
 export interface SuggestedCommand {
+  /** The program and its arguments, unquoted. */
   readonly command: readonly string[];
 }
 
+/** A part of a suggested next step: prose or a command. */
 export type HintPart = string | SuggestedCommand;
 
 /** A next step. Commands stay apart from the prose, so that the CLI can direct them to the user's cluster. */
@@ -232,27 +250,44 @@ export interface Cannot {
   readonly problem: string;
 }
 
-/** An error with a code, for the user. `message` says what failed and why, without a full stop. */
+/** The base class of proa's errors. `message` says what failed and why. Programs should test `code` and `reason`. */
 export class ProaError extends Error {
   override readonly name: string = "ProaError";
+  /** The kind of the failure. */
   readonly code: ErrorCode;
+  /** The exit status of the `proa` command for this error. */
   readonly exit: number;
-  /** The parts of the message, if it was given in parts. Otherwise the whole message is the problem. */
+  /** What failed, if the message has the form `Cannot <action>: <problem>`. */
   readonly action: string | undefined;
+  /** The part of the message after `action`, or the whole message if there is no `action`. */
   readonly problem: string;
+  /** The specific cause, if the error has one besides its code. */
   readonly reason: ErrorReason | undefined;
+  /** The node id, the path, or the server that `reason` refers to. */
   readonly subject: number | string | undefined;
-  /** The text of {@link hintParts}. */
+  /** A suggested next step, as one line. */
   readonly hint: string | undefined;
+  /** The same hint, with its commands apart from its prose. */
   readonly hintParts: readonly HintPart[];
+  /** The permission that a denied request needs. */
   readonly permission: Permission | undefined;
+  /** Whether the call took effect. */
   readonly applied: Applied;
+  /** The failed attempts to reach an endpoint. */
   readonly attempts: readonly Attempt[];
+  /** What was observed before the failure, as lines for a reader. */
   readonly tried: readonly string[];
+  /**
+   * After a failed precondition, the key's current revision. After a read of an unavailable revision, the nearest
+   * readable one.
+   */
   readonly revision: number | undefined;
+  /** The id under which the request can be retried, so that it is applied at most once. */
   readonly requestId: string | undefined;
+  /** Whether the failure is known to be transient. A retry may also succeed if this is false. */
   readonly passing: boolean;
 
+  /** @internal */
   constructor(code: ErrorCode, text: string | Cannot, given: ErrorDetail = {}) {
     const secrets = (given.secrets ?? []).concat(given.secret ?? []);
     const message = withoutSecrets(text, secrets);
@@ -279,7 +314,10 @@ export class ProaError extends Error {
     this.passing = detail.passing ?? false;
   }
 
-  /** The fields from which an equal error can be constructed. */
+  /**
+   * The fields from which an equal error can be constructed.
+   * @internal
+   */
   get detail(): ErrorDetail {
     const { reason, subject, permission, applied, attempts, tried, revision, requestId, passing, cause } = this;
     const hint = this.hint === undefined ? undefined : this.hintParts;
@@ -287,7 +325,10 @@ export class ProaError extends Error {
     return { reason, subject, hint, permission, applied, attempts, tried, revision, requestId, passing, final, cause };
   }
 
-  /** A copy with other details, or with another code or message. An error that wraps another keeps its facts this way. */
+  /**
+   * A copy with other details, or with another code or message. An error that wraps another keeps its facts this way.
+   * @internal
+   */
   with(changes: ErrorDetail & { readonly code?: ErrorCode; readonly message?: string | Cannot }): ProaError {
     const { action, problem } = this;
     const { code = this.code, message = action === undefined ? problem : { action, problem } } = changes;

@@ -1,14 +1,17 @@
 /** Leveled logging, with one human-readable line per event. The caller chooses the destination. */
 import { escapeJsonInvisible } from "./json_controls.ts";
 
+/** The severity of a log message. */
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
 /** The fields of one event; printed as `name=value`. */
 export type LogFields = Readonly<Record<string, string | number | boolean | null>>;
 
+/** Receives the log messages of a node. */
 export interface Logger {
   /** Whether debug logging is enabled, so that callers can skip building debug lines. */
   readonly wantsDebug?: boolean;
+  /** Records one event. */
   log(level: LogLevel, event: string, fields?: LogFields): void;
 }
 

@@ -44,7 +44,9 @@ export interface ApplyContext {
 
 /** A command that `apply` has executed on this replica. The command and the result are copies. */
 export interface AppliedCommand<Command = unknown, Result = unknown> extends ApplyContext {
+  /** The command that was proposed. */
   readonly command: Command;
+  /** The value that `apply` returned. */
   readonly result: Result;
   /** Whether the command was already in this replica's log when it started. */
   readonly isReplay: boolean;
@@ -68,7 +70,9 @@ export class RejectedError extends Error {
 
 /** Serializes commands, results, query responses and snapshots. The receiver of the bytes may keep them. */
 export interface Codec {
+  /** Serializes a value, or throws if it cannot. */
   encode(value: unknown): Uint8Array;
+  /** Restores a value from the bytes that {@link encode} returned, possibly on another replica. */
   decode(bytes: Uint8Array): unknown;
 }
 
@@ -80,7 +84,7 @@ export interface Codec {
 export type NotAppliedReason = "invalid" | "rejected" | "noLeader" | "overloaded" | "stopped" | "removed";
 
 /**
- * The three outcomes of a proposal (rule C2). It is `unknown` if, after the command was sent, the timeout expires, the
+ * The three outcomes of a proposal. The outcome is `unknown` if, after the command was sent, the timeout expires, the
  * replica stops, or the replica catches up by snapshot.
  */
 export type Outcome<Result = unknown> =
@@ -88,23 +92,31 @@ export type Outcome<Result = unknown> =
   | { readonly status: "notApplied"; readonly reason: NotAppliedReason; readonly message: string }
   | { readonly status: "unknown"; readonly message: string };
 
+/** The options of `propose`. */
 export interface ProposeOptions {
   /** Makes the caller's own retries safe on any replica: a repeated id returns the first outcome. 1 to 255 bytes. */
   readonly requestId?: string | undefined;
-  /** Default: 5,000. */
+  /** How long to wait for the outcome, in milliseconds. Default: 5,000. */
   readonly timeoutMs?: number;
 }
 
+/** The options of a replica's `read`. */
 export interface ReadOptions {
-  /** Default: `linearizable`. */
+  /**
+   * `linearizable` confirms the read with a majority, `lease` relies on the leader lease, and
+   * `stale` reads this replica's state as it is. Default: `linearizable`.
+   */
   readonly consistency?: "linearizable" | "lease" | "stale";
-  /** Default: 5,000. */
+  /** The timeout in milliseconds. Default: 5,000. */
   readonly timeoutMs?: number;
 }
 
 /** A replica's current view of who leads. */
 export interface Leadership {
+  /** The id of the leader. Null if this replica knows none. */
   readonly leader: number | null;
+  /** The current Raft term of this replica. */
   readonly term: number;
+  /** Whether this replica believes that it leads. Another replica may already have been elected. */
   readonly isLeader: boolean;
 }

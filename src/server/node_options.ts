@@ -4,6 +4,7 @@ import type { TlsFiles } from "../client/calls.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 
+/** The options of `startNode`. */
 export interface NodeOptions {
   /** The id of this node in `servers`. */
   readonly id: number;
@@ -13,7 +14,7 @@ export interface NodeOptions {
   readonly listen?: string;
   /** The bind address for clients. */
   readonly listenService?: string;
-  /** The data directory, created if missing. */
+  /** The data directory. A start creates it if it is missing. */
   readonly data: string;
   /** Fails unless `data` holds a node, so that a volume that is not mounted never becomes a new cluster. */
   readonly existing?: boolean;
@@ -29,8 +30,8 @@ export interface NodeOptions {
   /** A file with the secret that all nodes share. Without it or `tls`, peers are not authenticated. */
   readonly clusterKeyFile?: string;
   /**
-   * Enables TLS on both ports (for peers, with the `tcp` transport), using a node certificate signed by the CA.
-   * Changed files are reloaded. Default: plain HTTP and TCP.
+   * Enables TLS on both ports (for peers, with the `tcp` transport), using a node certificate signed by the CA. `cert`
+   * is that certificate. Changed files are reloaded. Default: plain HTTP and TCP.
    */
   readonly tls?: TlsFiles & { readonly cert: string } & Partial<Pick<NodeTlsSettings, "mode" | "clientCertificates">>;
   /** Also serves the etcd API on this port, on the host of the service port. Default: none. */

@@ -55,7 +55,9 @@ export type LeaseCommand =
 
 /** The result of a grant or renewal. */
 export interface GrantedLease {
+  /** The id of the lease. */
   readonly id: number;
+  /** The TTL of the lease, in milliseconds. */
   readonly ttlMs: number;
 }
 

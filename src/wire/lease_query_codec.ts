@@ -9,8 +9,9 @@ export const leasesPageMax = 10_000;
 
 export type LeaseView = ValueOf<typeof leaseView>;
 const leaseView = fields({
+  /** The id of the lease. */
   id: u53,
-  /** As granted. */
+  /** The TTL that was granted, in milliseconds. */
   ttlMs: u53,
   /** The remaining time by the leader's clock; 0 if the lease is about to expire. */
   remainingMs: u53,

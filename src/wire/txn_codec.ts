@@ -31,6 +31,10 @@ export const compareTargets = ["value", "version", "create_revision", "mod_revis
 export const compareRelations = ["=", "!=", "<", ">"] as const;
 
 export type CompareTarget = (typeof compareTargets)[number];
+/**
+ * How a field of a key (left) must relate to the operand (right).
+ * @useDeclaredType
+ */
 export type CompareRelation = (typeof compareRelations)[number];
 
 export interface Comparison {

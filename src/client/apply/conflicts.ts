@@ -6,12 +6,15 @@ import type { RangeHistoryPage } from "../keys/history.ts";
 import { outcomeError } from "../outcomes.ts";
 import { isManaged, type RangeReader, type WantedKeys } from "./plan.ts";
 
-/** A write that a plan has not seen. */
+/** A write under the prefix of an apply, made after its `ifRevision`. */
 export interface Conflict<Key = string> {
+  /** The key that was written. In an `ApplyConflict`, it is relative to the prefix. */
   readonly key: Key;
+  /** Whether the key was put or deleted. */
   readonly kind: "put" | "delete";
+  /** The revision of the write. */
   readonly revision: number;
-  /** Null if the cluster has no users. */
+  /** The user who wrote the key. Null if the cluster has no users. */
   readonly author: string | null;
   /** The second of the write, in milliseconds since 1970; null if it is unknown. */
   readonly timeMs: number | null;

@@ -14,6 +14,7 @@ import { applyKeys, type ApplyPorts } from "./apply.ts";
 import type { Conflict } from "./conflicts.ts";
 import { type KeyFate, lacksSeparator, type WantedPut } from "./plan.ts";
 
+/** The options of `apply`. */
 export interface ApplyOptions extends CallOptions {
   /** Returns the differences and their revision, and writes nothing. */
   readonly dryRun?: boolean | undefined;
@@ -32,11 +33,15 @@ export interface ApplyOptions extends CallOptions {
  * `requestId` lists no names if the history before its revision is compacted.
  */
 export interface ApplyResult {
+  /** Distinguishes this result from an {@link ApplyConflict}. */
   readonly ok: true;
   /** The revision of the changes. Without changes, and in a dry run, the revision that was compared. */
   readonly revision: number;
+  /** The names of the new keys. */
   readonly added: readonly string[];
+  /** The names of the keys whose values differed. */
   readonly changed: readonly string[];
+  /** The names of the keys that the object does not have. */
   readonly deleted: readonly string[];
   /** Names of the object that were not written, because the stored key has a lease or belongs to a lock. */
   readonly skipped: readonly string[];
@@ -46,7 +51,9 @@ export interface ApplyResult {
 
 /** An apply that changed nothing, because keys have changed after `ifRevision`. */
 export interface ApplyConflict {
+  /** Distinguishes this result from an {@link ApplyResult}. */
   readonly ok: false;
+  /** The revision at which the keys were compared. */
   readonly revision: number;
   /** The newest 100 writes, newest first. */
   readonly conflicts: readonly Conflict[];

@@ -20,10 +20,11 @@ import { momentOf } from "./times.ts";
 
 /** The changes that one revision made in a range. */
 export interface HistoryRevision {
+  /** The revision of the changes. */
   readonly revision: number;
   /** The second of the write, in milliseconds since 1970; null if it is unknown. */
   readonly timeMs: number | null;
-  /** A user, or `lease:expiry`; null if the revision was written without users, or before feature level 8. */
+  /** The user who wrote the revision, or `lease:expiry`. Null if no author was recorded, as without users. */
   readonly author: string | null;
   /** Without the option `values`, the values are empty and `previous` is null. */
   readonly events: readonly WatchEvent[];

@@ -16,7 +16,9 @@ import type { WatchedRevision } from "../watch/watch.ts";
 import type { Bytes, KeyValue } from "./key_value.ts";
 import type { Selection } from "./selection.ts";
 
+/** All options of a put. */
 export type PutOptions = CallOptions & LeaseOptions & SizeOptions & Partial<Condition>;
+/** All options of a delete. With `ifRevision`, the key is deleted only if its latest put was at that revision. */
 export type DeleteOptions = CallOptions & { readonly ifRevision?: number };
 
 export interface KeyStore {

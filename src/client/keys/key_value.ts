@@ -30,14 +30,16 @@ export interface KeyStamps {
 
 /** A key, its value and its revisions, as they were at one revision of the store. The bytes belong to the caller. */
 export class KeyValue implements KeyStamps {
+  /** The bytes of the key. */
   readonly key: Uint8Array;
-  /** Empty if the range was read with `keysOnly`. */
+  /** The bytes of the value. Empty if the range was read with `keysOnly`. */
   readonly value: Uint8Array;
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
   readonly lease: number;
 
+  /** Creates an item from its parts, for example in a test. */
   constructor(key: Uint8Array, value: Uint8Array, stamps: KeyStamps) {
     this.key = key;
     this.value = value;

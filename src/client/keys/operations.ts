@@ -140,6 +140,7 @@ class Get implements Operation<KeyValue | null> {
 export interface RangePage {
   /** The revision of the store at which it was read. */
   readonly revision: number;
+  /** The keys of this page, with their values. */
   readonly items: readonly KeyValue[];
   /** The start key of the next page; null on the last page. */
   readonly next: Uint8Array | null;

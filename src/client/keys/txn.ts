@@ -37,12 +37,10 @@ type ComparisonOperand =
   | { readonly modRevision: number; readonly is?: CompareRelation }
   | { readonly lease: number; readonly is?: CompareRelation };
 
-/**
- * A condition on a key, or on every key of a range. An empty range compares like a missing key. The first transaction
- * with a range condition rejects with `UPGRADE_NEEDED` if any node runs a version without that feature.
- */
+/** A condition on a key, or on every key of a range. An empty range compares like a missing key. */
 export type TxnCondition = ({ readonly key: Bytes } | { readonly every: Selection }) & ComparisonOperand;
 
+/** One operation in a branch of a transaction. */
 export type TxnStep =
   /** If `lease` does not exist, the whole transaction rejects with `LEASE_NOT_FOUND`, and changes nothing. */
   | { readonly put: Bytes; readonly value: Bytes; readonly lease?: number | undefined }
@@ -51,13 +49,16 @@ export type TxnStep =
   | { readonly deleteRange: Selection }
   | { readonly range: Selection };
 
+/** A transaction: conditions, and a branch for each outcome. */
 export interface Txn {
   /**
    * If any condition fails, the `else` branch runs. `is` compares the key's field (left) with the operand (right), and
    * defaults to `=`.
    */
   readonly if?: readonly TxnCondition[];
+  /** The steps that run, in order, if all conditions hold. */
   readonly then?: readonly TxnStep[];
+  /** The steps that run, in order, if a condition fails. */
   readonly else?: readonly TxnStep[];
 }
 
@@ -70,6 +71,7 @@ export type TxnStepResult =
   /** The result exceeded the size limit of the response. The writes are applied, so read the keys separately. */
   | { readonly kind: "omitted" };
 
+/** The result of a transaction. */
 export interface TxnOutcome {
   /** Whether all conditions held, so that the `then` branch ran. */
   readonly succeeded: boolean;

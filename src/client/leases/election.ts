@@ -7,6 +7,7 @@ import { mirror } from "../watch/mirror.ts";
 import { stoppable, withDeferredError } from "../watch/stoppable.ts";
 import { lockKeyPrefix, type Lock, type LockOptions } from "./lock.ts";
 
+/** The leader of an {@link Election}. */
 export interface Leader {
   /** The value that the leader campaigned with. */
   readonly value: string;
@@ -14,12 +15,14 @@ export interface Leader {
   readonly token: number;
 }
 
+/** A leader election among clients, from `client.election`. Candidates become the leader in arrival order. */
 export class Election {
   private readonly prefix: string;
 
   /** Programs call `client.election`. */
   constructor(
     private readonly client: KeyStore & { lock(name: string, options: LockOptions): Promise<Lock> },
+    /** The name of the election, and of the lock whose queue it shares. */
     readonly name: string,
   ) {
     this.prefix = lockKeyPrefix(name);

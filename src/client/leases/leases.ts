@@ -15,6 +15,7 @@ import { ignoreOutage, type LeaseSession, type LeaseSessions } from "./session.t
 import { checkFields, isCondition, shapes } from "../arguments.ts";
 import { onAbort } from "../../lib/signals.ts";
 
+/** The options of a new lease. */
 export interface GrantOptions extends CallOptions {
   /** How long the lease lasts unless it is renewed, in milliseconds: from 1000 to ten years. */
   readonly ttlMs: number;
@@ -22,10 +23,15 @@ export interface GrantOptions extends CallOptions {
   readonly id?: number | undefined;
 }
 
-/** The leader's view of a lease. */
+/**
+ * The leader's view of a lease.
+ * @interface
+ */
 export type Lease = Omit<LeaseView, "granted">;
 
+/** A lease and one page of its keys. */
 export interface LeasePage {
+  /** The lease that the keys are attached to. */
   readonly lease: Lease;
   /** In byte order. */
   readonly keys: readonly Uint8Array[];
@@ -33,6 +39,7 @@ export interface LeasePage {
   readonly next: Uint8Array | null;
 }
 
+/** One page of the list of leases. */
 export interface LeasesPage {
   /** How many leases there are. */
   readonly count: number;
@@ -42,6 +49,7 @@ export interface LeasesPage {
   readonly next: number | null;
 }
 
+/** The options of `keepAlive`. */
 export interface KeepAliveCallOptions extends CallOptions {
   /** Called after each renewal. */
   readonly onRenewed?: ((lease: GrantedLease) => void) | undefined;
@@ -83,7 +91,7 @@ export class ClientLeases {
     return { lease: toLease(lease), keys, next: nextStart(more, keys.at(-1)) };
   }
 
-  /** A page of all leases. */
+  /** Reads one page of all leases, oldest first. Pass the `next` of a page as `after` to read the following page. */
   async list(
     options: CallOptions & { readonly after?: number | undefined; readonly limit?: number | undefined } = {},
   ): Promise<LeasesPage> {
@@ -122,7 +130,9 @@ export class ClientLeases {
 
 /** A lease that is renewed automatically. */
 export class KeptLease {
+  /** The id of the lease, for the option `lease` of a put. */
   readonly id: number;
+  /** The TTL of the lease, in milliseconds. */
   readonly ttlMs: number;
 
   /** Programs call {@link ClientLeases.keepAlive}. */
@@ -154,6 +164,7 @@ export class KeptLease {
     return this.session.revoke(options);
   }
 
+  /** Calls {@link revoke} at the end of an `await using` block, and ignores an outage. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.revoke().catch(ignoreOutage);
   }

@@ -19,6 +19,7 @@ import { HistoryPin, isOtherHistory } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 import { ProaError } from "../../lib/errors.ts";
 
+/** The options of `lock` and `tryLock`. */
 export interface LockOptions {
   /** How long the lock outlives a holder that vanishes, in milliseconds: at least 1000. Default: 15,000. */
   readonly ttlMs?: number | undefined;
@@ -34,7 +35,7 @@ export interface LockOptions {
   readonly command?: string | undefined;
   /** Called when this client has joined the queue and must wait. Its own entry is among the waiters. */
   readonly onWaiting?: ((lock: LockState) => void) | undefined;
-  /** Called after each renewal: {@link Lock.heldUntil} is later than before. */
+  /** Called after each renewal, which moves {@link Lock.heldUntil} forward. */
   readonly onRenewed?: ((lock: Lock) => void) | undefined;
 }
 
@@ -42,8 +43,9 @@ const nameBytesMax = 1024;
 
 /** A lock that is held. `await using` releases it, and ignores an outage. */
 export class Lock {
+  /** The name that the lock was acquired under. */
   readonly name: string;
-  /** The key that represents it in the store. */
+  /** The key that represents this holder in the store. */
   readonly key: string;
   /** A fencing token, higher than that of every earlier holder: the revision at which {@link key} was created. */
   readonly token: number;
@@ -92,6 +94,7 @@ export class Lock {
     return this.session.release();
   }
 
+  /** Calls {@link release} at the end of an `await using` block, and ignores an outage. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release().catch(ignoreOutage);
   }

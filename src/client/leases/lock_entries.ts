@@ -17,7 +17,9 @@ export interface LockKey {
 
 /** What a client reports about itself when it joins a queue. The cluster does not verify it. Null means not recorded. */
 export interface LockOwner {
+  /** The host name that the client reported. The cluster does not verify such reports. */
   readonly host: string | null;
+  /** The process id that the client reported. */
   readonly pid: number | null;
   /** The operating system's user. */
   readonly user: string | null;
@@ -29,9 +31,11 @@ export interface LockOwner {
 
 /** A holder or a waiter of a lock. */
 export interface LockEntry extends LockOwner {
+  /** The key that represents this client in the queue. */
   readonly key: string;
   /** The fencing token. */
   readonly token: number;
+  /** The id of the key's lease. */
   readonly lease: number;
   /** The value that the client chose in place of a description of itself, as a candidate in an election does. */
   readonly value: string | null;
@@ -39,12 +43,13 @@ export interface LockEntry extends LockOwner {
 
 /** A lock, semaphore or election that has at least one holder. */
 export interface LockState {
+  /** The name of the lock. */
   readonly name: string;
-  /** The maximum number of holders. 1 if no client has recorded it. Compatibility (0.2.0): clients do not. */
-  readonly holdersMax: number;
-  /** In arrival order. */
+  /** The maximum number of holders. 1 if no client has recorded it. */
+  readonly holdersMax: number; // Compatibility (0.2.0): its clients do not record it.
+  /** The clients that hold the lock, in arrival order. */
   readonly holders: readonly LockEntry[];
-  /** In arrival order. */
+  /** The clients that wait for the lock, in arrival order. */
   readonly waiters: readonly LockEntry[];
 }
 

@@ -5,6 +5,7 @@ import { utf8Text } from "../../lib/key_text.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import type { LockKey } from "./lock_entries.ts";
 
+/** The options of `locks`. */
 export interface LocksOptions extends CallOptions {
   /** Lists only this lock, which needs no permission on other locks. Default: all locks. */
   readonly name?: string | undefined;

@@ -15,7 +15,7 @@ import {
 } from "./session.ts";
 import { WaitLimit } from "./wait_limit.ts";
 
-/** `timeoutMs` and `signal` apply to the call, and do not end the registration. */
+/** The options of `register`. `timeoutMs` and `signal` apply to the call, and do not end the registration. */
 export interface RegisterOptions extends CallOptions {
   /** How long the key outlives a client that vanishes, in milliseconds: at least 1000. Default: 15,000. */
   readonly ttlMs?: number | undefined;
@@ -84,6 +84,7 @@ export class Registration {
     await Promise.all([this.session.release(), this.writer.release()]);
   }
 
+  /** Calls {@link release} at the end of an `await using` block, and ignores an outage. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release().catch(ignoreOutage);
   }

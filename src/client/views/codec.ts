@@ -25,7 +25,9 @@ interface Issue {
 
 /** A value that was read or was to be written is not text, is not JSON, or does not match its schema. */
 export class ValidationError extends NotAppliedError {
+  /** @internal */
   constructor(
+    /** The key whose value is invalid. */
     readonly key: Uint8Array,
     reason: string,
   ) {

@@ -22,7 +22,9 @@ import { TimeBudget } from "../../lib/time_budget.ts";
 
 /** A key relative to the prefix of its view, with its decoded value. */
 export interface Entry<T> extends KeyStamps {
+  /** The key, without the prefix of the view. */
   readonly key: string;
+  /** The decoded value. */
   readonly value: T;
 }
 
@@ -34,7 +36,9 @@ export type Update<Output, Input = Output> = (
 /** All values of a view, by their keys. */
 export type Values<Input> = Readonly<Record<string, Input>> | ReadonlyMap<string, Input>;
 
+/** The options of a loop that follows the values of a view. */
 export interface FollowOptions {
+  /** Ends the loop, which throws the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /**
    * If given, a state with an invalid value is skipped instead of ending the loop, so the program keeps the last valid state.
@@ -45,7 +49,10 @@ export interface FollowOptions {
   readonly shared?: boolean | undefined;
 }
 
-/** Keys are relative to the prefix. Reads give `Output`; writes take `Input`, which differs if a schema has defaults. */
+/**
+ * The keys under a prefix, with decoded values, from `client.prefix` or `client.json`. Keys are relative to the prefix.
+ * Reads give `Output`; writes take `Input`, which differs if a schema has defaults.
+ */
 export class View<Output, Input = Output> {
   /** Programs call `client.prefix` or `client.json`. */
   constructor(
@@ -80,13 +87,14 @@ export class View<Output, Input = Output> {
     return item === null ? undefined : unlessAborted(this.entryOf(item), options?.signal);
   }
 
-  /** Takes the conditions and lease options of `client.put`. */
+  /** Writes a value. Takes the conditions and lease options of `client.put`. */
   async put(key: string, value: Input, options?: PutOptions): Promise<WriteResult | ConditionFailed> {
     const full = bytesOf(this.full(key));
     const { text } = await unlessAborted(this.codec.encode(full, value), options?.signal);
     return this.client.store.put(full, text, options);
   }
 
+  /** Deletes a key. If the key does not exist, nothing changes and `deleted` is 0. */
   async delete(key: string, options?: DeleteOptions): Promise<DeleteResult | ConditionFailed> {
     return this.client.store.delete(this.full(key), options);
   }

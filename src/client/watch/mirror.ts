@@ -13,7 +13,9 @@ import type { ClientClock } from "../rpc/router.ts";
 
 /** All selected keys at one revision, in no particular order. An unchanged key keeps its object from state to state. */
 export interface MirroredState {
+  /** The revision of this state. */
   readonly revision: number;
+  /** The selected keys, with their values. */
   readonly items: readonly KeyValue[];
 }
 

@@ -18,7 +18,9 @@ import { bytesWithoutCredentials } from "../../lib/secrets.ts";
 
 /** Names either a key or a prefix. Without further fields, the condition is that a key exists there. */
 export interface WaitCondition {
+  /** The key to wait for. */
   readonly key?: Bytes | undefined;
+  /** Instead of `key`: the prefix whose keys are counted. */
   readonly prefix?: Bytes | undefined;
   /** The key has exactly this value. */
   readonly value?: Bytes | undefined;
@@ -28,10 +30,13 @@ export interface WaitCondition {
   readonly gone?: boolean | undefined;
 }
 
-/** The first state that met the condition. `item` is the awaited key; null if it is gone, and for a prefix. */
+/** The first state that met the condition. */
 export interface WaitResult {
+  /** The revision of that state. */
   readonly revision: number;
+  /** The number of keys under the prefix. For a key, 1 if it exists and 0 otherwise. */
   readonly count: number;
+  /** The awaited key. Null if the key is gone, and for a prefix. */
   readonly item: KeyValue | null;
 }
 

@@ -37,6 +37,7 @@ export type WatchEvent = (
 
 /** The matching changes of one revision. */
 export interface WatchedRevision {
+  /** The revision of the changes. */
   readonly revision: number;
   /** In the order in which they were applied; empty in a progress notification. */
   readonly events: readonly WatchEvent[];

@@ -14,6 +14,7 @@ import { OpenConnections } from "./open_connections.ts";
 import { listenWithTls } from "./terminator.ts";
 import { checkMaterial } from "./checks.ts";
 
+/** The TLS settings of a node. */
 export interface NodeTlsSettings extends TlsPaths {
   /** `both` is for a migration: it also accepts plain connections, and uses them for nodes without TLS. */
   readonly mode: "required" | "both";

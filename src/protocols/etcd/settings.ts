@@ -31,7 +31,10 @@ export interface EtcdSettings {
   readonly hasPublicMetrics: boolean;
 }
 
-/** Settings that are left out or undefined take their defaults. */
+/**
+ * The settings of a node's etcd API. Settings that are left out or undefined take their defaults.
+ * @interface
+ */
 export type EtcdOptions = { readonly [Name in keyof EtcdSettings]?: EtcdSettings[Name] | undefined };
 
 const defaults: EtcdSettings = {

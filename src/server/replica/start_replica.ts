@@ -52,7 +52,10 @@ const optionNames = [
   "onRestored",
 ] as const;
 
-/** Resolves once the ports are open; requests then wait for a leader. If the start fails, nothing is left running. */
+/**
+ * Starts one replica of a state machine in this process. Resolves once the ports are open; requests then wait for a
+ * leader. If the start fails, nothing is left running.
+ */
 export function startReplica<Command, Result, Query, Answer, State>(
   options: ReplicaOptions<StateMachine<Command, Result, Query, Answer, State>>,
 ): Promise<Replica<Command, Result, Query, Answer>>;

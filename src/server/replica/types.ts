@@ -16,6 +16,7 @@ type Signature<Machine> = Machine extends { apply(command: infer Command, contex
   ? [Command, Result]
   : [unknown, unknown];
 
+/** The options of `startReplica`. `id`, `servers`, `data` and `machine` are required. */
 export interface ReplicaOptions<Machine = StateMachine>
   extends
     Omit<NodeOptions, "cluster" | "etcdPort" | "etcdSpace" | "etcd">,
@@ -26,7 +27,10 @@ export interface ReplicaOptions<Machine = StateMachine>
   readonly cluster?: string;
   /** Service addresses of a running cluster to join. `servers` then needs to list only this replica. */
   readonly join?: readonly string[] | undefined;
-  /** Must be the same on all replicas and across restarts. Default: MessagePack. */
+  /**
+   * Serializes commands, results and snapshots. Must be the same on all replicas and across restarts. Default:
+   * MessagePack.
+   */
   readonly codec?: Codec;
   /**
    * Whether `messagePack` keeps a `Buffer`, and `undefined` in an array, map or set. The data directory records it.
@@ -45,6 +49,7 @@ export interface ReplicaOptions<Machine = StateMachine>
   readonly snapshotEntries?: number;
 }
 
+/** The options of `restoreReplica`. */
 export interface RestoreOptions extends Pick<NodeOptions, "id" | "servers" | "data"> {
   /** A file from `replica.backup` or `proa backup save`. */
   readonly file: string;
@@ -56,29 +61,37 @@ export interface RestoreOptions extends Pick<NodeOptions, "id" | "servers" | "da
   readonly identities?: readonly string[];
 }
 
+/** The options of `recoverReplica`. */
 export interface RecoverOptions extends Pick<NodeOptions, "data"> {
   /** A server list with a new address for this replica. Default: its last address. */
   readonly servers?: string;
 }
 
+/** The result of `recoverReplica`. */
 export interface RecoveredReplica {
+  /** The id for `startReplica`. */
   readonly id: number;
   /** The server list for `startReplica`. */
   readonly servers: string;
-  /** The last command. Those after `committedSequence` may never have been acknowledged. */
+  /** The sequence number of the last command. Commands after `committedSequence` may never have been acknowledged. */
   readonly sequence: number;
+  /** The sequence number of the last command that this replica knew to be committed. */
   readonly committedSequence: number;
   /** Where the old data was moved. */
   readonly oldDirectory: string;
 }
 
+/** The options of a membership change or a leadership transfer. */
 export interface AdminOptions {
-  /** Default: 5,000. */
+  /** The timeout in milliseconds. Default: 5,000. */
   readonly timeoutMs?: number;
 }
 
+/** The members of the cluster after a change. */
 export interface Members {
+  /** The ids of the voting members. */
   readonly voters: readonly number[];
+  /** The ids of the non-voting members. */
   readonly learners: readonly number[];
 }
 
@@ -89,9 +102,11 @@ export interface Replica<
   Query = unknown,
   Answer = unknown,
 > extends AsyncDisposable {
+  /** The id of this replica. */
   readonly id: number;
   /** The `host:port` that serves the CLI and `/metrics`. */
   readonly service: string;
+  /** This replica's current view of who leads. */
   readonly leadership: Leadership;
   /**
    * Resolves after {@link stop}. Rejects if the state machine or the disk fails, which ends the process unless the
@@ -106,6 +121,7 @@ export interface Replica<
   ): Promise<Answer>;
   /** Calls `listener` with the current view and after each change. Returns a function that unsubscribes. */
   onLeadershipChange(listener: (leadership: Leadership) => void): () => void;
+  /** Returns this replica's own view of its role, its log and its peers. */
   status(): ReplicaStatus;
   /** Writes a snapshot of this replica's applied commands to its data directory, and resolves when it is there. */
   snapshot(): Promise<{ readonly index: number; readonly bytes: number }>;

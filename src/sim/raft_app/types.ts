@@ -7,12 +7,15 @@ export interface SimulationRandom {
   next(): number;
   /** An integer from `min` to `max`, inclusive. */
   integer(min: number, max: number): number;
+  /** One of `values`, chosen at random. */
   pick<const T>(values: readonly T[]): T;
 }
 
+/** The options of `simulate`. */
 export interface SimulateOptions<Machine extends StateMachine = StateMachine> {
   /** Creates an independent state machine in its initial state. */
   readonly machine: () => Machine;
+  /** Generates one command from the seeded `random`. */
   readonly command: (random: SimulationRandom) => Parameters<Machine["apply"]>[0];
   /** Generates queries, whose responses must be equal on all replicas. Without it, `query` gets `undefined`. */
   readonly query?: (random: SimulationRandom) => Parameters<Machine["query"]>[0];
@@ -26,6 +29,7 @@ export interface SimulateOptions<Machine extends StateMachine = StateMachine> {
   readonly replicas?: number;
   /** The number of commands per seed. Default: 100. */
   readonly commands?: number;
+  /** The codec that the replicas use. Default: MessagePack. */
   readonly codec?: Codec;
   /** Receives a line for every message, fault and command. */
   readonly trace?: (line: string) => void;
@@ -33,18 +37,25 @@ export interface SimulateOptions<Machine extends StateMachine = StateMachine> {
 
 /** Totals over all seeds. */
 export interface SimulationReport {
+  /** The number of seeds that ran. */
   seeds: number;
-  /** Commands that were applied, rejected by `apply`, and refused before they entered the log. */
+  /** The number of commands that were applied. */
   applied: number;
+  /** The number of commands that `apply` rejected. */
   rejected: number;
+  /** The number of commands that were refused before they entered the log. */
   invalid: number;
+  /** The number of reads that were answered and checked. */
   reads: number;
+  /** The number of simulated crashes of a replica. */
   crashes: number;
   /** Snapshots that were restored, at a restart or from the leader. */
   restores: number;
 }
 
 /**
+ * The check that a simulation failed.
+ *
  * - `nondeterministic`: instances that applied the same commands differ.
  * - `snapshot`: an instance differs after `restore`, or a stable snapshot changed.
  * - `invariant`: the application's invariant failed.
@@ -54,13 +65,17 @@ export interface SimulationReport {
  */
 export type FailureKind = "nondeterministic" | "snapshot" | "invariant" | "mutation" | "exception" | "replication";
 
+/** The failure of one seed. Pass `seed` to `simulate` to replay it. */
 export class SimulationError extends Error {
   override readonly name = "SimulationError";
+  /** The check that failed. */
   readonly kind: FailureKind;
+  /** The seed that failed. */
   readonly seed: number;
   /** The commands that were committed up to the failure, in order. */
   readonly commands: readonly unknown[];
 
+  /** @internal */
   constructor(
     reason: string,
     { kind, seed, commands, cause }: Pick<SimulationError, "kind" | "seed" | "commands" | "cause">,
