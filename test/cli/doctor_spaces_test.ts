@@ -27,6 +27,10 @@ test("leaderless spaces share one finding, and each nearly full space gets its o
   ]);
 });
 
+test("the suggested quota leaves room in a space that is far above its quota", () => {
+  expect(said(space("full", { bytes: 2768, quota_bytes: 1024 }))).toEqual([expect.stringMatching(/--quota 5536$/)]);
+});
+
 test("a space that lacks one of its voters gets a warning", () => {
   const listed = (voters: readonly number[]) => ({ voters, wanted_voters: [2] });
   expect(said(space("a", { voters: [1, 2] }), space("b", listed([2])), space("c", listed([1])))).toEqual([

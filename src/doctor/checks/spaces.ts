@@ -65,6 +65,6 @@ function quotaFinding({ name, bytes, quota_bytes: quota }: SpaceReport): Finding
     check: "quota",
     severity: "warning",
     message,
-    command: `proa space set ${name} --quota ${2 * limit}`,
+    command: `proa space set ${name} --quota ${2 * Math.max(size, limit)}`,
   };
 }
