@@ -23,23 +23,21 @@ export async function askPassword(question: string): Promise<string> {
   });
 }
 
-/** Reads a new password: twice from a terminal, or else from the first line of stdin. */
-export async function newPassword(name: string): Promise<string> {
-  if (!process.stdin.isTTY) return readStdinLine();
+/** Reads a new password: twice from a terminal, or else from the first line of stdin. `hint` is for an empty line. */
+export async function newPassword(name: string, hint: string): Promise<string> {
+  if (!process.stdin.isTTY) return readStdinLine(hint);
   const password = await readWithoutEcho(`new password of ${name}: `);
   if (password === (await readWithoutEcho("repeat the password: "))) return password;
   throw new ProaError("USAGE", "The passwords do not match", { hint: "nothing was changed" });
 }
 
-function readStdinLine(): string {
+function readStdinLine(hint: string): string {
   const bytes = readFully(stdin, lineBytesMax);
   const decoded = bytes === null ? null : decodeText(bytes);
   if (decoded?.ok !== true) throw new ProaError("USAGE", "Cannot read the password: stdin is not text, or too long");
   const password = decoded.text.split(/\r?\n/, 1)[0] ?? "";
   if (password !== "") return password;
-  throw new ProaError("USAGE", "Cannot read the password: the first line of stdin is empty", {
-    hint: "for a user that authenticates with a certificate, use --no-password",
-  });
+  throw new ProaError("USAGE", "Cannot read the password: the first line of stdin is empty", { hint });
 }
 
 function readWithoutEcho(question: string): Promise<string> {

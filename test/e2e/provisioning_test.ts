@@ -23,6 +23,7 @@ test(
     const anonymous = `XDG_CONFIG_HOME=/nowhere proa get greeting -e ${b.service} --ca ${pki}/ca.crt`;
     await b.fails(anonymous, 8, "authentication is required");
     await b.ok("XDG_CONFIG_HOME=/nowhere proa node status --data .local/state/proa/node");
+    await b.fails("proa node reset-password </dev/null", 2, "pass the new password on stdin");
     await b.ok("echo new-password | proa node reset-password");
     expect(await b.ok(`${anonymous} --user root:new-password`)).toBe("hello");
 

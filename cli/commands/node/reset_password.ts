@@ -14,7 +14,8 @@ import type { RequestOf } from "../index.ts";
 export async function resetPassword(options: RequestOf<"node reset-password">, context: Context): Promise<void> {
   const data = dataDirectoryOf(options.data, context.env);
   const { id } = nodeOf(data, context.runtime);
-  const digest = await digestOfPassword(await newPassword("root"));
+  const password = await newPassword("root", "run the command at a terminal, or pass the new password on stdin");
+  const digest = await digestOfPassword(password);
   const path = resetRequestPath(data);
   const owner = statSync(`${data}/node.json`); // written by the user that runs the node
   replaceFile(path, Buffer.from(digest).toString("base64"), { owner, isEnforced: true, isVolatile: true });

@@ -34,7 +34,8 @@ async function passwordOf({
   const { user: name = "", password } = givenCredentials(typed, {});
   if (noPassword && password !== undefined)
     throw new ProaError("USAGE", "A password cannot be combined with --no-password");
-  return { name, password: noPassword ? null : (password ?? (await newPassword(name))) };
+  const hint = "for a user that authenticates with a certificate, use --no-password";
+  return { name, password: noPassword ? null : (password ?? (await newPassword(name, hint))) };
 }
 
 export function grant({ name, role }: RequestOf<"user grant">, context: Context): Promise<void> {
