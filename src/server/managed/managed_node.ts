@@ -197,8 +197,12 @@ async function createPki(node: Node, settings: NodeSettings, logger: Logger): Pr
   const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], wantsPromotion: false };
   new PkiDirectory(settings.data).create(member, { "ca.crt": cert, "ca.key": key });
   if (stored !== null && settings.managed?.newCa !== true) {
-    const hint = "if a later rotation has ended this CA, its certificates work again: run proa cert rotate";
-    logger.log("warn", "this node trusts the CA in its restored data", { fingerprint: fingerprintOf(cert), hint });
+    const hint =
+      "after a restore, run proa cert rotate if a later rotation had ended this CA, because its certificates work again";
+    logger.log("warn", "this node lacks its files in pki, and creates them from the CA in its data", {
+      fingerprint: fingerprintOf(cert),
+      hint,
+    });
   }
   throw new StartAgain();
 }
