@@ -26,7 +26,10 @@ export function noteCarriedOver(store: Store, output: Context["output"]): void {
   const schedule = scheduleIn(store.records);
   if (schedule !== null)
     output.note(
-      hintText(["scheduled backups are paused; resume them with: ", proa`cluster set ${`backup_to=${schedule.to}`}`]),
+      hintText([
+        "scheduled backups are paused; prefer a new address, which holds no backups of the old cluster, or resume with: ",
+        proa`cluster set ${`backup_to=${schedule.to}`}`,
+      ]),
     );
   const ca = trustedCa(store);
   if (ca !== null && output.mode === "table")

@@ -97,6 +97,7 @@ const restore = command({
   description:
     "For a cluster that was created with --init, restore on one host only, and start that node with: proa node start --existing --init --advertise HOST. " +
     "The other hosts then join with the printed token, and copy the data. Each data directory must be empty or missing. " +
+    "Afterwards, proa doctor lists what remains to do, such as resuming the scheduled backups. " +
     "Static: If the nodes are started with --servers instead, restore once for each node, with the same file and server list, and then start the nodes with --existing. " +
     "Use a different --salt to restore the same file for the same servers again, or both clusters get the same id. " +
     "Contents: A restore creates a new cluster with all spaces, their keys, history and leases, and the users and cluster settings. It reports spaces that are missing from the backup. " +
@@ -148,6 +149,10 @@ const restore = command({
         "proa backup restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003' --data ./n1",
       description:
         "the first node of a static cluster; the same for 2 and 3, then proa node start --existing with the same flags",
+    },
+    {
+      command: "proa backup restore /mnt/backups/proa --identity identity.txt",
+      description: "the newest scheduled backup, which is encrypted",
     },
     {
       command: "proa backup restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001' --data ./n1",

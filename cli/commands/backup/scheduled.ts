@@ -35,8 +35,9 @@ export async function showStatus(_request: unknown, context: Context): Promise<v
     unpruned: status.unpruned ?? null,
   };
   context.output.result(status, () => fieldLines(Object.entries(rows), 8));
+  const purpose = state === "paused" ? "to resume backups, preferably at a new address: " : "to start backups: ";
   if (state === "off" || state === "paused")
-    noteCommand(["to start backups: ", proa`cluster set ${`backup_to=${to ?? "ADDRESS"}`}`], context);
+    noteCommand([purpose, proa`cluster set ${`backup_to=${to ?? "ADDRESS"}`}`], context);
 }
 
 export async function listAt({ address }: RequestOf<"backup ls">, context: Context): Promise<void> {

@@ -139,6 +139,7 @@ const set = command({
   summary: "Show or change the cluster settings",
   description:
     "Without arguments, shows the settings, which are replicated to all nodes. " +
+    "Each space has its own history_ and request_ settings; select a space with --space. " +
     "The leader compacts the history when it exceeds a limit by 10%, 1,000 revisions or 4 MiB. " +
     [...settingRows]
       .map(([name, row]) => `${name}: ${row.description} (default: ${settingText(row.default, row)}).`)

@@ -23,8 +23,7 @@ export function withRepairAdvice(error: unknown, data: string, context: Context,
     .map((name) => (name === identityFile ? `${name}, which held ${encodeIdentity(identity).trim()},` : name))
     .join(" and ");
   const command = proa`node repair --data ${directory}`;
-  if (files !== "")
-    return error.with({ hint: [`put back the lost or corrupt ${files} from the node's own data: `, command] });
+  if (files !== "") return error.with({ hint: [`put back the lost or corrupt ${files} with this command: `, command] });
   if (!isDamage(error)) return error;
 
   const isKnown = knownPeers(directory, identity.nodeId, context).length > 0;

@@ -19,7 +19,11 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
   };
   if (state === "failing") add(`scheduled backups fail, and ${age}: ${error ?? ""}`);
   if (state === "overdue") add(`the scheduled backup is overdue: ${age}`);
-  if (state === "paused") add("scheduled backups are paused, because this cluster was restored or recovered", setAgain);
+  if (state === "paused")
+    add(
+      "scheduled backups are paused, because this cluster was restored or recovered; prefer a new address to the old one",
+      setAgain,
+    );
   else if (warning !== null) add(`${warning}; if the directory is right, set it again`, setAgain);
   if (backup.unpruned !== undefined) add(backup.unpruned, "proa backup ls");
   if (isManaged && to !== null && recipients.length === 0) {

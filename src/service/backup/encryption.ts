@@ -7,7 +7,7 @@ import { publicKeysIn } from "../../lib/cluster_settings.ts";
 type Bytes = ReadableStream<Uint8Array>;
 
 const recipientsMax = 16;
-const identityHint = "give backup info or backup restore the file with the secret key: --identity FILE";
+const identityHint = "pass the secret key to backup info or backup restore with --identity FILE";
 const keyHint = "create a key with age-keygen -o identity.txt, which prints the public key";
 
 /** Reads a list of public keys, or a recipients file. `none` is the empty list. Throws INVALID_REQUEST, without repeating a key. */
