@@ -144,6 +144,6 @@ extendedTest("troubleshooting.md quotes the errors that commands print", () =>
 test("every recipe has fewer than 20 lines, and shows output", () => {
   const [, ...recipes] = readFileSync(join(import.meta.dirname, "../../docs/guides/recipes.md"), "utf8").split(/^## /m);
   const showsOutput = (recipe: string): boolean => /^\$ .*\n[^$`>]/m.test(recipe);
-  expect(recipes).toHaveLength(8);
+  expect(recipes).toHaveLength(9);
   expect(recipes.filter((recipe) => recipe.trim().split("\n").length >= 20 || !showsOutput(recipe))).toEqual([]);
 });
