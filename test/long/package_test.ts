@@ -134,11 +134,13 @@ test.skipIf(obstacle !== null)(
   1_200_000,
 );
 
-/** Code for Bun has no types here, and the old types are less precise about two functions. */
+/** Code for Bun has no types here, and the old types are less precise about some functions. */
 const expectedTypeErrors = [
   /^src\/runtime\/(bun|.*Cannot find name 'Bun')/,
   /Type 'string \| Buffer<ArrayBufferLike>' is not assignable to type 'string'/, // KeyObject.export
   /^src\/sim\/whole\/world\/http\.ts.*No overload matches/, // Buffer.from
+  // Node.js has always had the undocumented `reallyExit`, and the code calls `execve` only if it exists.
+  /^cli\/process\/blocking_limit\.ts.*(Property '(reallyExit|execve)' does not exist|Parameter 'status')/,
 ];
 
 // The old types are no development dependencies, because `deno check` would prefer them to the current types.
