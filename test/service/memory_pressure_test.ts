@@ -75,6 +75,15 @@ test("while snapshots keep too many replaced versions, the newest download ends 
     expect(memory.usedBytes).toBe(0);
   }));
 
+test("a snapshot that is cancelled before its stream is read fails that stream", () =>
+  inVirtualTime({ nodes: 1 }, async ({ world, leader }) => {
+    const { snapshots } = leader.service.context;
+    const snapshot = await snapshots.open();
+    snapshots.stop();
+    const outcome = await Promise.race([rejection(Array.fromAsync(snapshot.stream())), world.sleep(120_000)]);
+    expect(String(outcome)).toContain("interrupted");
+  }));
+
 /** Stores a response of about 10 kB. */
 const readInWrite = { then: [{ get: "k" }, { delete: "none" }] };
 

@@ -169,6 +169,8 @@ export class SnapshotStream {
   private encoded: Uint8Array<ArrayBuffer>[] = [];
   private ended = false;
   private closed = false;
+  /** Why the snapshot was cancelled. A caller may ask for the stream only afterwards, as when it first opens a file. */
+  private cancellation: ProaError | null = null;
   private cancelTimeout: () => void = () => undefined;
   private abort: (error: ProaError) => void = () => undefined;
 
@@ -193,6 +195,7 @@ export class SnapshotStream {
     return new ReadableStream(
       {
         start: (controller) => {
+          if (this.cancellation !== null) return controller.error(this.cancellation);
           this.abort = (error) => controller.error(error);
           this.waitForReader();
         },
@@ -229,7 +232,8 @@ export class SnapshotStream {
   close(error?: ProaError): void {
     if (this.closed) return;
     this.finish();
-    this.abort(error ?? new ProaError("STOPPING", interrupted));
+    this.cancellation = error ?? new ProaError("STOPPING", interrupted);
+    this.abort(this.cancellation);
   }
 
   private finish(): void {
