@@ -18,8 +18,9 @@ const flagSchema = {
 };
 
 async function stored(client: Client, prefix = "app/"): Promise<Record<string, string>> {
-  const items = await Array.fromAsync(client.scan({ prefix }));
-  return Object.fromEntries(items.map(({ keyText, text }) => [keyText.slice(prefix.length), text]));
+  const entries = []; // Node.js 20 lacks Array.fromAsync
+  for await (const { keyText, text } of client.scan({ prefix })) entries.push([keyText.slice(prefix.length), text]);
+  return Object.fromEntries(entries);
 }
 
 function numbered(count: number, value: string): Record<string, string> {
