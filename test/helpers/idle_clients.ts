@@ -95,6 +95,7 @@ export class IdleClient {
   webSocket(): Promise<WebSocket> {
     const url = `${this.tls === null ? "ws" : "wss"}://${host}:${this.ports.service}/rpc`;
     const socket = new WebSocket(url, { ...(this.tls && { tls: this.tls }) });
+    socket.binaryType = "arraybuffer"; // the default differs between the runtimes
     this.closers.push(() => socket.close());
     return new Promise((resolve, reject) => {
       socket.onopen = () => resolve(socket);
@@ -119,7 +120,7 @@ async function rpcWatches(client: IdleClient): Promise<OpenOne> {
   let lastId = 0;
   socket.onclose = () => pending.forEach(({ reject }) => reject(new Error("the connection was closed")));
   socket.onmessage = ({ data }) => {
-    const { requestId, status, body } = decodeResponse(data as Uint8Array);
+    const { requestId, status, body } = decodeResponse(new Uint8Array(data as ArrayBuffer));
     if (status === "notApplied") pending.get(requestId)?.reject(decodeError(body));
     else pending.get(requestId)?.resolve();
     pending.delete(requestId);

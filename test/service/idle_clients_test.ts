@@ -53,7 +53,9 @@ test("streams whose clients have left without a reset keep at most half of the r
   withLimits(async ({ holdings, newClient }) => {
     using client = newClient();
     const openOne = await idleKinds["gateway-watches"](client);
-    for (const socket of await Promise.all(Array.from({ length: 30 }, openOne))) socket.end();
+    const sockets = []; // the memory of a connection depends on the runtime
+    while (holdings.bytes < 0.75 * limits.sharedBytesMax) sockets.push(await openOne());
+    for (const socket of sockets) socket.end();
     await until(() => holdings.bytes <= limits.sharedBytesMax / 2);
     expect(holdings.bytes).toBeGreaterThan(limits.sharedBytesMax / 4);
   }));
