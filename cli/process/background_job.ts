@@ -10,6 +10,7 @@ import { orNull } from "../../src/lib/system_errors.ts";
 /** On Linux, keeps a process that was started in the background from changing its terminal when it exits. */
 export function keepTerminalModes(): void {
   if (process.platform !== "linux" || !stdoutIsTerminal() || !isInBackground()) return;
+  if (typeof process.reallyExit !== "function") return; // it is undocumented
   // Unlike a listener, this runs after all listeners of the event `exit`, which may still print.
   const exit = process.reallyExit.bind(process);
   process.reallyExit = (status) => {

@@ -1,6 +1,6 @@
 /** The `Runtime` implementation for Bun. */
 import { openBunAcls } from "./bun_acls.ts";
-import { nodeEngineSettings, applyEngineSettings, shortenDnsCache } from "./bun_settings.ts";
+import { nodeEngineSettings, applyEngineSettings, shortenDnsCache, usableSettings } from "./bun_settings.ts";
 import { openBunSqlite } from "./bun_sqlite.ts";
 import { listenBun, serveBun } from "./bun_tcp.ts";
 import { openBunUdp } from "./bun_udp.ts";
@@ -10,17 +10,14 @@ import type { Runtime } from "./runtime.ts";
 import { provideAclFunctions } from "../lib/acl.ts";
 import { provideWindowsFunctions } from "../lib/windows.ts";
 
-/** Nothing has replaced this function. */
-const deprecated: { shrink(): void } = Bun;
+/** Functions that a later version of Bun may lack. `shrink` is deprecated, but nothing has replaced it. */
+const unstable: { shrink?(): void; readonly unsafe?: { setJITPolicy?(scale: number): void } } = Bun;
 
 if (process.platform === "win32") provideWindowsFunctions(bunWindowsFunctions);
 provideAclFunctions(openBunAcls);
 
-/** Where Bun mounts the modules inside a compiled executable, on Linux and macOS and on Windows. */
-const compiledRoots = ["/$bunfs/", "B:/~BUN", "B:\\~BUN"];
-
-const isCompiled = compiledRoots.some((root) => Bun.main.startsWith(root));
-const self = isCompiled ? [] : [Bun.main];
+const self = Bun.isStandaloneExecutable ? [] : [Bun.main];
+let nodeEnvironment: Runtime["nodeEnvironment"] | undefined;
 let launcher: Promise<Launcher> | undefined;
 
 export const bunRuntime: Runtime = {
@@ -28,14 +25,16 @@ export const bunRuntime: Runtime = {
   version: Bun.version,
   self: [process.execPath, ...self],
   collectGarbage: () => Bun.gc(true),
-  discardCode: () => deprecated.shrink(),
+  ...(unstable.shrink && { discardCode: () => unstable.shrink?.() }),
   prepareToServe: (memory = "normal", mayReexecute = true) => {
-    Bun.unsafe.setJITPolicy(1);
+    resetJitPolicy();
     if (mayReexecute)
       applyEngineSettings([...(self.length === 0 ? [] : process.execArgv), ...self, ...process.argv.slice(2)], memory);
   },
   shortenDnsCache,
-  nodeEnvironment: nodeEngineSettings,
+  get nodeEnvironment() {
+    return (nodeEnvironment ??= usableSettings(nodeEngineSettings));
+  },
   openSqlite: openBunSqlite,
   serve: serveBun,
   listen: listenBun,
@@ -43,6 +42,11 @@ export const bunRuntime: Runtime = {
   openSocketFunctions: async () => (await import("./bun_sockets.ts")).openSocketFunctions(),
   launcher: () => (launcher ??= openLauncher()),
 };
+
+/** Restores the default JIT thresholds, which the executable raises for short commands (scripts/build.ts). */
+export function resetJitPolicy(): void {
+  unstable.unsafe?.setJITPolicy?.(1);
+}
 
 async function openLauncher(): Promise<Launcher> {
   const { portableLauncher } = await import("./launcher.ts");

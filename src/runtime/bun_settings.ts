@@ -1,10 +1,22 @@
-/** The engine settings of a node. Bun reads them from the environment, and only at process start. */
+/**
+ * The engine settings of a node. Bun reads them from the environment, and only at process start. They are no stable
+ * interface, and Bun exits if it does not know one of the `BUN_JSC_` variables.
+ */
 import { realpathSync } from "node:fs";
+import { dirname } from "node:path";
 import type * as Ffi from "bun:ffi";
 import type { MemoryMode } from "./runtime.ts";
 
+type Settings = Readonly<Record<string, string>>;
+
+/** The version that accepts all settings, and that the executable contains. Any other version is asked first. */
+export const testedBunVersion: string = "1.4.5";
+
+/** A trial takes about 10 ms. */
+const trialTimeoutMs = 5000;
+
 /** Each group but the last three saves more than 10% of CPU time, latency or memory on a workload of bench/compare.ts. */
-const normal: Readonly<Record<string, string>> = {
+const normal: Settings = {
   // Keep freed memory for 10 s. Under load it is reused at once, and returning it doubles the page faults.
   MIMALLOC_PURGE_DELAY: "10000",
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "10000",
@@ -42,7 +54,7 @@ const normal: Readonly<Record<string, string>> = {
 };
 
 /** `--memory small` returns freed memory at once, collects sooner, and compiles and keeps less code. */
-const small: typeof normal = {
+const small: Settings = {
   ...normal,
   MIMALLOC_PURGE_DELAY: "0",
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "25",
@@ -66,10 +78,43 @@ const small: typeof normal = {
   BUN_JSC_optimizedCodeAgingQuietAllocationMB: "1",
 };
 
-/** A node that starts with these variables does not need to re-execute itself. */
+/** The settings on {@link testedBunVersion}. A node that starts with these variables does not re-execute itself. */
 export const nodeEngineSettings = normal;
 
-const settingsFor: Readonly<Record<MemoryMode, typeof normal>> = { normal, small };
+const settingsFor: Readonly<Record<MemoryMode, Settings>> = { normal, small };
+
+/** The part of `settings` that this version of Bun can start with. */
+export function usableSettings(settings: Settings): Settings {
+  return Bun.version === testedBunVersion ? settings : acceptedSettings(settings);
+}
+
+/** Finds the rejected settings by bisection, and returns the others. */
+export function acceptedSettings(settings: Settings): Settings {
+  const entries = Object.entries(settings);
+  if (entries.length === 0 || startsWith(settings)) return settings;
+  if (entries.length === 1) return {};
+  const middle = Math.floor(entries.length / 2);
+  return {
+    ...acceptedSettings(Object.fromEntries(entries.slice(0, middle))),
+    ...acceptedSettings(Object.fromEntries(entries.slice(middle))),
+  };
+}
+
+/** Runs an empty program, without the options and preloads of the user's environment and working directory. */
+function startsWith(settings: Settings): boolean {
+  const inherited = Object.entries(process.env).filter(([name]) => !/^(BUN|NODE)_/.test(name));
+  try {
+    return Bun.spawnSync([process.execPath, "--eval", "0"], {
+      cwd: dirname(process.execPath),
+      env: { ...Object.fromEntries(inherited), ...settings, BUN_BE_BUN: "1" },
+      stdio: ["ignore", "ignore", "ignore"],
+      timeout: trialTimeoutMs,
+      windowsHide: true,
+    }).success;
+  } catch {
+    return false; // this process may not start another
+  }
+}
 
 /**
  * Re-executes this process with the settings and `args`, unless it has them or cannot. A variable that the user has set
@@ -77,15 +122,14 @@ const settingsFor: Readonly<Record<MemoryMode, typeof normal>> = { normal, small
  */
 export function applyEngineSettings(args: readonly string[], memory: MemoryMode): void {
   const { env, platform } = process;
-  const missing = Object.entries(settingsFor[memory]).filter(
+  if (platform === "win32" || typeof process.execve !== "function") return;
+  const wanted = Object.entries(settingsFor[memory]).filter(
     ([name, value]) => env[name] !== value && (env[name] === undefined || env[name] === normal[name]),
   );
-  if (missing.length === 0 || platform === "win32" || typeof process.execve !== "function") return;
+  const missing = usableSettings(Object.fromEntries(wanted));
+  if (Object.keys(missing).length === 0) return;
   try {
-    process.execve(invokedPath(), [process.argv0, ...args], {
-      ...process.env,
-      ...Object.fromEntries(missing),
-    });
+    process.execve(invokedPath(), [process.argv0, ...args], { ...process.env, ...missing });
   } catch {
     // The executable was just replaced. The node runs without the settings.
   }

@@ -1,0 +1,30 @@
+/** The packages of test/tools. They are no development dependencies, so that `npm start` need not download them. */
+import { createHash } from "node:crypto";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { fixedEnvironment, installerEnvironment } from "./child_process.ts";
+import { run } from "./run.ts";
+
+const manifests = join(import.meta.dirname, "..", "tools");
+
+/** The folder that has their `node_modules`. The first call for a lockfile installs them in the user's cache directory. */
+export async function npmTools(): Promise<string> {
+  const lockfile = readFileSync(join(manifests, "package-lock.json"));
+  const name = createHash("sha256").update(lockfile).digest("hex").slice(0, 16);
+  const directory = join(fixedEnvironment.XDG_CACHE_HOME, "proa-ci-npm-tools", name);
+  if (existsSync(directory)) return directory;
+  mkdirSync(dirname(directory), { recursive: true });
+  const temporary = mkdtempSync(`${directory}-`);
+  try {
+    cpSync(manifests, temporary, { recursive: true });
+    const install = ["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
+    const { status, stderr } = await run("npm", install, { cwd: temporary, env: installerEnvironment });
+    if (status !== 0) throw new Error(`Cannot install the packages of test/tools: ${stderr}`);
+    renameSync(temporary, directory);
+  } catch (error) {
+    if (!existsSync(directory)) throw error; // else another process was faster
+  } finally {
+    rmSync(temporary, { recursive: true, force: true });
+  }
+  return directory;
+}
