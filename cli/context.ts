@@ -2,6 +2,8 @@
 import { Output, stdoutIsTerminal, wantsColor, type OutputMode } from "./output/output.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import type { SavedContext } from "../src/client/contexts.ts";
+import type { Authentication } from "../src/client/credentials.ts";
+import { plainHttp } from "../src/client/security.ts";
 import type { TlsPaths } from "../src/net/tls/credentials.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -13,13 +15,17 @@ export interface Context {
   readonly output: Output;
   /** The command's deadline on the clock of `performance.now()`: its start plus `--timeout`, or plus 5 s. */
   readonly deadline: number;
-  /** For a node: the `Authorization` header with which it joins. Other commands set theirs for the whole process. */
-  readonly authorization?: string | undefined;
+  /** For the cluster that `globals` selects, and for no other. A node has only the header with which it joins. */
+  readonly authentication: Authentication;
+  /** The flags with credentials on the command line, without variables and contexts. */
+  readonly credentialFlags?: CredentialFlags;
   /** The global options with the saved context as it is now. Throws USAGE if that context does not exist. */
   readonly resolveGlobals?: () => Globals;
   /** For a command that waits for its context: the names that were saved before `globals` was resolved. */
   readonly earlierContexts?: ReadonlySet<string> | undefined;
 }
+
+export type CredentialFlags = { readonly [Name in "ca" | "cert" | "key" | "user"]?: string | undefined };
 
 /** The global flags after flag > environment > default. */
 export interface Globals {
@@ -50,6 +56,9 @@ export interface Globals {
 /** The default timeout of a command. */
 export const timeoutMsDefault = 5000;
 
+/** Neither TLS nor credentials. */
+export const anonymous: Authentication = { security: plainHttp, authorization: null };
+
 /** The context of a command that starts at `startedAt` on the clock of `performance.now()`. */
 export function createContext(options: {
   readonly runtime: Runtime;
@@ -60,5 +69,6 @@ export function createContext(options: {
   const { runtime, env, globals, startedAt } = options;
   const color = globals.output === "table" && wantsColor(globals.color, env, stdoutIsTerminal);
   const output = new Output({ mode: globals.output, quiet: globals.quiet, verbose: globals.verbose, color });
-  return { runtime, env, globals, output, deadline: startedAt + (globals.timeoutMs ?? timeoutMsDefault) };
+  const deadline = startedAt + (globals.timeoutMs ?? timeoutMsDefault);
+  return { runtime, env, globals, output, deadline, authentication: anonymous };
 }

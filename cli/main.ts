@@ -2,7 +2,7 @@
 import { runCommand } from "./commands/implementations.ts";
 import { allCommands, parseArguments } from "./commands/load.ts";
 import { printVersion } from "./commands/version.ts";
-import { createContext, type Environment, type Globals } from "./context.ts";
+import { anonymous, type Context, createContext, type Environment, type Globals } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
 import { connectionSettings, globalsInContext } from "./client/contexts.ts";
 import { errorReport, isNegativeAnswer } from "./output/error_report.ts";
@@ -11,7 +11,7 @@ import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation }
 import { usageError } from "./parser/usage_error.ts";
 import { err, out, warn, warnings } from "./output/output.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
-import { configureTls } from "./client/security.ts";
+import { securityOf } from "./client/security.ts";
 import { exitOnStopSignals, handleByDefault } from "./process/stop_signals.ts";
 import { onLostAccess } from "../src/lib/acl.ts";
 import { unreachable } from "../src/lib/assert.ts";
@@ -19,7 +19,7 @@ import { ProaError, unlessFailed, errorWithout } from "../src/lib/errors.ts";
 import { onAmbiguousUnit } from "../src/lib/value_parsers.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import { connectionVariable, needsConnectionVariable, readContexts } from "../src/client/contexts.ts";
-import { setProcessAuthorization } from "../src/client/credentials.ts";
+import type { Authentication } from "../src/client/credentials.ts";
 import { misplacedSecrets } from "./parser/misplaced_secrets.ts";
 import { secretsIn } from "../src/lib/secrets.ts";
 
@@ -78,7 +78,6 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     case "run": {
       const { command, input, globals } = invocation;
       const isServer = command.timeLimit === "served";
-      const isNode = command.runsNode === true;
       const traits = traitsOf(command, input);
       if (command.inSpace !== true && globals.space !== undefined) {
         const name = `${command.path.join(" ")} with --space`;
@@ -106,7 +105,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         : undefined;
       const resolved = waits ? (unlessFailed(resolve) ?? given) : resolve();
       const space = command.inSpace === true ? resolved.space : null;
-      const context = createContext({ ...processContext, globals: { ...resolved, space } });
+      let context = createContext({ ...processContext, globals: { ...resolved, space } });
       for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
       if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
       if (resolved.connection !== undefined) context.output.trace(`using ${connectionVariable}`);
@@ -118,24 +117,11 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       }
       if (isInContext && traits.runsLong) context.runtime.shortenDnsCache?.();
       if (isInContext) await warnOfShadowedNode(context);
-      const hasUser = context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"];
       try {
-        // A node has its own certificates, and acts for its clients.
-        if (!isNode) await configureTls(context);
-        // A node without a terminal tries to join without the password, which its cluster may not require.
-        const asksPassword = traits.asksPassword && (!isNode || (await import("node:tty")).isatty(0));
-        const authorization =
-          hasUser && (traits.connects || isNode)
-            ? await (await import("./client/sign_in.ts")).signIn(context, { asksPassword })
-            : undefined;
-        if (!isNode && authorization !== undefined) setProcessAuthorization(authorization);
+        const authentication = await authenticate(context, { ...traits, isNode: command.runsNode === true });
+        context = { ...context, authentication, credentialFlags: globals, resolveGlobals: resolve, earlierContexts };
         if (command.timeLimit === "own") stopTimer?.();
-        return await runCommand(command, input, {
-          ...context,
-          authorization,
-          resolveGlobals: resolve,
-          earlierContexts,
-        });
+        return await runCommand(command, input, context);
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
         const { quiet, mode } = context.output;
@@ -164,6 +150,22 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     default:
       return unreachable(invocation);
   }
+}
+
+/** A command that does not connect to the selected cluster gets no credentials, even if it starts a cluster of its own. */
+async function authenticate(
+  context: Context,
+  { connects, asksPassword, isNode }: Readonly<Record<"connects" | "asksPassword" | "isNode", boolean>>,
+): Promise<Authentication> {
+  if (!connects && !isNode) return anonymous;
+  // A node has its own certificates, and acts for its clients.
+  const security = isNode ? anonymous.security : await securityOf(context);
+  const { user, token } = connectionSettings(context.globals, context.env);
+  if ((user ?? token) === undefined) return { security, authorization: null };
+  // A node without a terminal tries to join without the password, which its cluster may not require.
+  const mayAsk = asksPassword && (!isNode || (await import("node:tty")).isatty(0));
+  const { signIn } = await import("./client/sign_in.ts");
+  return { security, authorization: await signIn(context, { asksPassword: mayAsk }) };
 }
 
 async function requireHelpPage(path: readonly string[], env: Environment): Promise<string> {

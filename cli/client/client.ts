@@ -20,6 +20,7 @@ export function clientOf(
   }: Partial<Pick<HttpClientOptions, "endpoints" | "deadline" | "onLevelRaised">> = {},
 ): HttpClient {
   return new HttpClient({
+    ...context.authentication,
     endpoints,
     deadline,
     space: context.globals.space,

@@ -45,7 +45,7 @@ export function connectionSettings(
 }
 
 /** The `name:password` with which the command signs in, even if the password was typed; undefined without a password. */
-export function signedInUser({ authorization }: Pick<Context, "authorization">): string | undefined {
-  const [scheme, encoded = ""] = authorization?.split(" ") ?? [];
+export function signedInUser({ authentication }: Pick<Context, "authentication">): string | undefined {
+  const [scheme, encoded = ""] = authentication.authorization?.split(" ") ?? [];
   return scheme === "Basic" ? Buffer.from(encoded, "base64").toString() : undefined;
 }

@@ -14,7 +14,6 @@ import { stoppedNodeHint } from "./stopped_node.ts";
 import { clientCommandOf, withConnection } from "./suggested_commands.ts";
 import { connectionVariable, readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
-import { processSecurity } from "../../src/client/security.ts";
 import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
 import { quoteLine, unsetCommand, optionWords, operandWords } from "../../src/lib/shell_quote.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
@@ -36,7 +35,10 @@ const importHint = "run proa context export on a host of the cluster, and proa c
 /** The error as the user sees it: with the cause that its attempts show, and with commands that work as printed. */
 export async function explain(thrown: ProaError, failed: FailedCommand): Promise<ProaError> {
   const timed = withTimeoutCause(thrown, failed.context);
-  const error = await withPortDiagnosis(await withCertificateCause(timed, failed.context));
+  const error = await withPortDiagnosis(
+    await withCertificateCause(timed, failed.context),
+    failed.context.authentication,
+  );
   if (!failed.isClient) return error;
   const parts = [(await hintForCause(error, failed)) ?? error.hintParts].flat();
   if (parts.length === 0) return error;
@@ -60,7 +62,7 @@ function withTimeoutCause(error: ProaError, { globals }: Context): ProaError {
 }
 
 /** A refused certificate is not an outage, even if a command reports only that no node has responded. */
-async function withCertificateCause(error: ProaError, { globals, env }: Context): Promise<ProaError> {
+async function withCertificateCause(error: ProaError, { globals, env, authentication }: Context): Promise<ProaError> {
   const { code, reason, subject, attempts, tried } = error;
   if (reason === "unreadable_file" && globals.context !== undefined) {
     const { ca, cert, key } = readContexts(env).contexts.get(globals.context) ?? {};
@@ -72,7 +74,7 @@ async function withCertificateCause(error: ProaError, { globals, env }: Context)
   const hasResponse =
     tried.length > attempts.length || attempts.some(({ cause }) => cause === "rejected" || cause === "no_leader");
   if (refused === undefined || hasResponse || error.exit === 8 || code === "OUTCOME_UNKNOWN") return error;
-  const refusal = await processSecurity().explain(refused.endpoint, explainTimeoutMs);
+  const refusal = await authentication.security.explain(refused.endpoint, explainTimeoutMs);
   if (refusal === null) return error;
   // Other codes state an outcome, such as a lost lock or the end of a wait, and only gain the cause.
   const isOutage = error.exit === 3 || code === "CHECK_FAILED";

@@ -24,6 +24,7 @@ class CommandClient extends Client {
       { ...options, endpoints: endpointsOf(context), timeoutMs, ...(space !== null && { space }) },
       systemPlatform,
       clusterChoiceOf(context),
+      context.authentication,
     );
   }
 

@@ -1,5 +1,7 @@
 /** Detects a command that was sent to a node's peer port or etcd port instead of its client port. */
 import { defaultEndpoints } from "../../src/api/endpoints.ts";
+import { anonymous } from "../context.ts";
+import type { Authentication } from "../../src/client/credentials.ts";
 import { etcdPortError, probe } from "../../src/client/http/exchange.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
@@ -17,7 +19,7 @@ const probeTimeoutMsMax = 5000;
  * Returns `error`, or a more specific error if no endpoint responded and the node at the corresponding default service
  * port reports that endpoint as its replicate port.
  */
-export async function withPortDiagnosis(error: ProaError): Promise<ProaError> {
+export async function withPortDiagnosis(error: ProaError, authentication = anonymous): Promise<ProaError> {
   if (!["UNREACHABLE", "WAIT_TIMEOUT", "READ_TIMEOUT"].includes(error.code)) return error;
   const etcdPort = error.attempts.find(({ cause }) => cause === "etcd_port");
   if (etcdPort !== undefined) return error.with({ reason: undefined, hint: etcdPortError(etcdPort.endpoint).hint });
@@ -26,7 +28,7 @@ export async function withPortDiagnosis(error: ProaError): Promise<ProaError> {
   for (const defaultEndpoint of defaultEndpoints) endpoints.delete(defaultEndpoint);
   // A peer port accepts the connection, and then closes it.
   const lost = new Set(error.attempts.flatMap(({ endpoint, cause }) => (cause === "connection_lost" ? endpoint : [])));
-  const probes = [...endpoints].map((endpoint) => probeServicePort(endpoint, lost.has(endpoint)));
+  const probes = [...endpoints].map((endpoint) => probeServicePort(endpoint, lost.has(endpoint), authentication));
   const found = (await Promise.all(probes)).flatMap((service) => service ?? []);
   const [first] = found;
   if (first === undefined) return error;
@@ -48,14 +50,19 @@ interface NodePorts {
 }
 
 /** The node whose replicate port is `endpoint`, if its service port is at the default offset. */
-async function probeServicePort(endpoint: string, isLost: boolean): Promise<NodePorts | null> {
+async function probeServicePort(
+  endpoint: string,
+  isLost: boolean,
+  authentication: Authentication,
+): Promise<NodePorts | null> {
   const [, host, portText] = /^(.+):(\d+)$/.exec(endpoint) ?? [];
   if (host === undefined) return null; // a path behind a reverse proxy
   const port = Number(portText);
   const service = `${host}:${port + servicePortOffset}`;
   if (port + servicePortOffset > 65_535) return null;
+  const sender = await senderFor(authentication);
   const response = await Promise.race([
-    probe(service, "GET /api/status", probeTimeoutMsMax),
+    probe(service, "GET /api/status", probeTimeoutMsMax, sender),
     stallAwareTimeout(probeTimeoutMs),
   ]);
   const denial = response ? parseServerError(response.body, response.status) : null;
@@ -65,4 +72,12 @@ async function probeServicePort(endpoint: string, isLost: boolean): Promise<Node
     ({ id, replicate }) => id === status.node_id && replicate.endsWith(`:${portText}`),
   );
   return status !== null && isMatch === true ? { id: status.node_id, replicate: endpoint, service } : null;
+}
+
+/** A guessed port may belong to any program, so it gets credentials only if it must prove itself to the configured CA. */
+async function senderFor(authentication: Authentication): Promise<Authentication> {
+  if (authentication.security.hasOwnCa === true) return authentication;
+  if (authentication.security === anonymous.security) return anonymous;
+  const { ClientFiles } = await import("../../src/net/tls/client_files.ts");
+  return { security: new ClientFiles({ ca: null, cert: null, key: null }), authorization: null };
 }

@@ -4,6 +4,7 @@
 import { explicitEndpoints } from "./endpoints.ts";
 import type { Context } from "../context.ts";
 import { hasSecureScheme } from "../../src/api/endpoints.ts";
+import { plainHttp, type Security } from "../../src/client/security.ts";
 import { demoDirectory, demoTlsPaths } from "../../src/demo/paths.ts";
 import type { TlsPaths } from "../../src/net/tls/credentials.ts";
 import { demoServices } from "../../src/demo/demo_services.ts";
@@ -21,13 +22,10 @@ export function tlsPathsOf(context: Context): TlsPaths | null {
   return globals.endpoints?.some((endpoint) => hasSecureScheme(endpoint) === true) === true ? noFiles : null;
 }
 
-/** Applies the TLS settings of `context` to all requests of this process. */
-export async function configureTls(context: Context): Promise<void> {
+/** The TLS settings for the cluster that `context` selects. */
+export async function securityOf(context: Context): Promise<Security> {
   const paths = tlsPathsOf(context);
-  if (paths === null) return;
-  const [{ setProcessSecurity }, { ClientFiles }] = await Promise.all([
-    import("../../src/client/security.ts"),
-    import("../../src/net/tls/client_files.ts"),
-  ]);
-  setProcessSecurity(new ClientFiles(paths));
+  if (paths === null) return plainHttp;
+  const { ClientFiles } = await import("../../src/net/tls/client_files.ts");
+  return new ClientFiles(paths);
 }

@@ -4,15 +4,13 @@
 import type { Context } from "../context.ts";
 import { askPassword } from "../input/password.ts";
 import { authorizationOf } from "../../src/client/credentials.ts";
-import { givenCredentials } from "../../src/client/contexts.ts";
+import { connectionSettings } from "./contexts.ts";
 
-/** The `Authorization` header for the user in `context`; undefined if a password is missing and may not be asked for. */
-export async function signIn({ globals, env }: Context, { asksPassword = true } = {}): Promise<string | undefined> {
-  const { user } = globals;
-  const token = globals.token ?? env["PROA_TOKEN"]?.trim() ?? "";
-  if (user === null) return authorizationOf({ token });
-  const { user: name = "", password: givenPassword } = givenCredentials(user, env);
-  if (givenPassword === undefined && !asksPassword) return undefined;
-  const password = givenPassword ?? (await askPassword(`password of ${name}: `));
-  return authorizationOf({ user: name, password });
+/** The `Authorization` header for `context`; null without a user or token, or if a missing password may not be asked for. */
+export async function signIn({ globals, env }: Context, { asksPassword = true } = {}): Promise<string | null> {
+  const { user, password: givenPassword, token } = connectionSettings(globals, env);
+  if (user === undefined) return token === undefined ? null : authorizationOf({ token });
+  if (givenPassword === undefined && !asksPassword) return null;
+  const password = givenPassword ?? (await askPassword(`password of ${user}: `));
+  return authorizationOf({ user, password });
 }

@@ -3,7 +3,7 @@ import { flag, InvalidValueError, option, type Input, type OptionSpec } from "./
 import { pathText } from "../../src/host/home_path.ts";
 import { choice, duration, spaceName, switchText, text } from "./values.ts";
 import { serviceList } from "../../src/api/endpoint_parsers.ts";
-import type { Environment, Globals } from "../context.ts";
+import type { CredentialFlags, Environment, Globals } from "../context.ts";
 import { ProaError, errorWithout } from "../../src/lib/errors.ts";
 import { unsetCommand } from "../../src/lib/shell_quote.ts";
 import { secretsInRejected } from "../../src/lib/secrets.ts";
@@ -60,21 +60,28 @@ export function resolveGlobals(input: GlobalInput, env: Environment): Globals {
       hint: "use only one of them",
     });
   }
-  const files = {
-    ca: input.ca ?? fromEnvironment(globalOptions.ca, "ca", env) ?? null,
-    cert: input.cert ?? fromEnvironment(globalOptions.cert, "cert", env) ?? null,
-    key: input.key ?? fromEnvironment(globalOptions.key, "key", env) ?? null,
-  };
   return {
     endpoints: input.endpoints ?? fromEnvironment(globalOptions.endpoints, "endpoints", env) ?? null,
-    tls: Object.values(files).every((path) => path === null) ? undefined : files,
-    user: input.user ?? fromEnvironment(globalOptions.user, "user", env) ?? null,
+    ...givenCredentialOptions(input, env),
     space: input.space ?? fromEnvironment(globalOptions.space, "space", env) ?? null,
     output: input.json ? "json" : (input.output ?? fromEnvironment(globalOptions.output, "output", env) ?? "table"),
     timeoutMs: input.timeout ?? fromEnvironment(globalOptions.timeout, "timeout", env) ?? null,
     quiet: input.quiet || switchOf("quiet", env),
     verbose: input.verbose || switchOf("verbose", env),
     color: input.color ?? fromEnvironment(globalOptions.color, "color", env) ?? "auto",
+  };
+}
+
+/** The user and the certificate files in flags and variables. Throws USAGE for an invalid variable. */
+export function givenCredentialOptions(input: CredentialFlags, env: Environment): Pick<Globals, "tls" | "user"> {
+  const files = {
+    ca: input.ca ?? fromEnvironment(globalOptions.ca, "ca", env) ?? null,
+    cert: input.cert ?? fromEnvironment(globalOptions.cert, "cert", env) ?? null,
+    key: input.key ?? fromEnvironment(globalOptions.key, "key", env) ?? null,
+  };
+  return {
+    tls: Object.values(files).every((path) => path === null) ? undefined : files,
+    user: input.user ?? fromEnvironment(globalOptions.user, "user", env) ?? null,
   };
 }
 

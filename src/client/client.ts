@@ -19,7 +19,7 @@ import type {
   WatchSelection,
   WriteResult,
 } from "./calls.ts";
-import { authorizationOf } from "./credentials.ts";
+import { type Authentication, authorizationOf } from "./credentials.ts";
 import { defaultEndpoints, hasSecureScheme } from "../api/endpoints.ts";
 import { bytesOf, type Bytes, type KeyValue } from "./keys/key_value.ts";
 import {
@@ -49,7 +49,7 @@ import type { Operation } from "./operation.ts";
 import { invalidCall, NotAppliedError, outcomeError } from "./outcomes.ts";
 import { CallPipeline } from "./rpc/pipeline.ts";
 import { EndpointRouter, type ClientClock } from "./rpc/router.ts";
-import { processSecurity, type Security } from "./security.ts";
+import { plainHttp, type Security } from "./security.ts";
 import { watchWithInitialState } from "./watch/initial_state.ts";
 import { type MirroredState, mirrorNewest } from "./watch/mirror.ts";
 import { type WaitCondition, waitFor, type WaitResult } from "./watch/wait_for.ts";
@@ -116,7 +116,7 @@ export class Client {
   private readonly httpOptions: Omit<HttpClientOptions, "deadline"> & { readonly platform: Platform };
 
   /** Use `connect`, which supplies the platform. Throws a `NotAppliedError` for a malformed endpoint. */
-  constructor(options: ConnectOptions, platform: Platform, choice?: ClusterChoice) {
+  constructor(options: ConnectOptions, platform: Platform, choice?: ClusterChoice, authentication?: Authentication) {
     const { clock } = platform;
     checkFields(options, shapes.connect, "connect options");
     if (options.tls !== undefined) checkFields(options.tls, shapes.tls, "tls options");
@@ -126,8 +126,10 @@ export class Client {
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
     const { credentials } = options;
-    const authorization = credentials === undefined ? undefined : authorizationOf(credentials);
-    const security = securityFor(endpoints, options.tls);
+    const { authorization, security } = authentication ?? {
+      authorization: credentials === undefined ? null : authorizationOf(credentials),
+      security: securityFor(endpoints, options.tls),
+    };
     const clusters = choice ?? new ClusterChoice(addresses);
     const target = {
       platform,
@@ -488,7 +490,7 @@ function securityFor(endpoints: readonly string[], tls: Partial<TlsPaths> | unde
   const schemes = new Set(endpoints.flatMap((text) => hasSecureScheme(text) ?? []));
   if (schemes.size > 1 || (schemes.has(false) && tls !== undefined))
     throw invalidCall("Cannot connect: the endpoints mix http:// and TLS");
-  if (tls === undefined && !schemes.has(true)) return processSecurity();
+  if (tls === undefined && !schemes.has(true)) return plainHttp;
   try {
     const { ca, cert, key, inline } = tls ?? {};
     const files = new ClientFiles({ ca: ca ?? null, cert: cert ?? null, key: key ?? null, inline });

@@ -1,9 +1,17 @@
-/** Builds the `Authorization` header that identifies a client when authentication is enabled. */
+/** The credentials of a connection. Each client is given its own; the process has none. */
 import { wrongType } from "./arguments.ts";
 import { invalidCall } from "./outcomes.ts";
+import type { Security } from "./security.ts";
 
 /** A user name and password, or a token that a node issued for them. */
 export type Credentials = { readonly user: string; readonly password: string } | { readonly token: string };
+
+/** How a client and the nodes of one cluster identify each other. Its parts are never combined with those of another. */
+export interface Authentication {
+  readonly security: Security;
+  /** The `Authorization` header; null sends none. */
+  readonly authorization: string | null;
+}
 
 /** The value of the `Authorization` header. */
 export function authorizationOf(credentials: Credentials): string {
@@ -15,17 +23,6 @@ export function authorizationOf(credentials: Credentials): string {
   if ("token" in credentials) return `Bearer ${credentials.token}`;
   const bytes = new TextEncoder().encode(`${credentials.user}:${credentials.password}`);
   return `Basic ${btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""))}`;
-}
-
-let defaultAuthorization: string | null = null;
-
-/** Sets the default `Authorization` header for requests of this process; null sends none. Nodes set it per request. */
-export function setProcessAuthorization(authorization: string | null): void {
-  defaultAuthorization = authorization;
-}
-
-export function processAuthorization(): string | null {
-  return defaultAuthorization;
 }
 
 /** The `Authorization` header, or no header for null. */

@@ -1,11 +1,10 @@
-/**
- * The TLS settings for connections to nodes. A program that uses one cluster sets them process-wide. Each library
- * client may have its own.
- */
+/** The TLS settings for connections to the nodes of one cluster. */
 import type { ProaError } from "../lib/errors.ts";
 import type { ClientMaterial } from "../net/tls/credentials.ts";
 
 export interface Security {
+  /** Whether servers must prove themselves to a configured CA, and not only to the system trust store. */
+  readonly hasOwnCa?: boolean;
   /**
    * The certificate and trusted CAs for `endpoint`; null for plain HTTP. Rejects with a `ProaError` if the files are
    * unusable.
@@ -17,14 +16,3 @@ export interface Security {
 
 /** Connections without TLS. */
 export const plainHttp: Security = { materialFor: () => null, explain: () => Promise.resolve(null) };
-
-let defaultSecurity = plainHttp;
-
-/** The process-wide default for requests that specify no TLS settings. */
-export function processSecurity(): Security {
-  return defaultSecurity;
-}
-
-export function setProcessSecurity(security: Security): void {
-  defaultSecurity = security;
-}

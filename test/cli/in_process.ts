@@ -14,8 +14,6 @@ import { choices } from "../../cli/client/client.ts";
 import { splitLine } from "../../cli/input/shell_words.ts";
 import { main } from "../../cli/main.ts";
 import { outputQueues, warnings } from "../../cli/output/output.ts";
-import { setProcessAuthorization } from "../../src/client/credentials.ts";
-import { plainHttp, setProcessSecurity } from "../../src/client/security.ts";
 import { onLostAccess, warnOfLostAccess } from "../../src/lib/acl.ts";
 import { onAmbiguousUnit } from "../../src/lib/value_parsers.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
@@ -106,8 +104,6 @@ async function statusOf(args: readonly string[], { env, cwd = process.cwd() }: R
     Object.assign(warnings, { printed: new Set(), asJson: () => false });
     Object.assign(outputQueues, { stdout: null, stderr: null });
     choices.clear(); // a later cluster may get the same ports
-    setProcessAuthorization(null);
-    setProcessSecurity(plainHttp);
     onLostAccess(ownListener);
     onAmbiguousUnit(() => undefined);
   }

@@ -3,6 +3,7 @@
  * run on the executable.
  */
 import { commands } from "../../cli/commands/index.ts";
+import { anonymous } from "../../cli/context.ts";
 import { NodeLog } from "../../cli/commands/node/node_log.ts";
 import { startOptionsOf } from "../../cli/commands/node/run.ts";
 import { configFileOf } from "../../cli/config/config_file.ts";
@@ -142,7 +143,13 @@ export class EmbeddedHost extends LocalHost {
     const options = startOptionsOf(
       { memoryLimit: memoryLimit(), ...values },
       { ...typed, configuration: { atStart: givenValues(sources), record } },
-      { env, runtime, globals: { timeoutMs: 30_000 }, output: { result: (_, human) => write(human()) } },
+      {
+        env,
+        runtime,
+        authentication: anonymous,
+        globals: { timeoutMs: 30_000 },
+        output: { result: (_, human) => write(human()) },
+      },
       logger,
     );
     const started = await startStoreNode(options, { runtime, logger, membersDirectory: membersDirectory(env) });

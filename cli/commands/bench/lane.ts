@@ -99,8 +99,8 @@ export class Lane {
     const endpoint = this.options.route.endpointOf(this.options.number);
     if (this.current?.endpoint === endpoint) return this.current;
     if (this.current?.framesInFlight === 0) this.current.connection.close();
-    const { space } = this.options.route;
-    const connection = new RpcConnection({ endpoint, timers: systemClock, connectTimeoutMs: connectTimeoutMs, space });
+    const { access } = this.options.route;
+    const connection = new RpcConnection({ ...access, endpoint, timers: systemClock, connectTimeoutMs });
     this.current = { endpoint, connection, framesInFlight: 0 };
     return this.current;
   }

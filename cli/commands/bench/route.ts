@@ -2,6 +2,7 @@
 import { attemptsOf, leaderOf } from "../../../src/api/cluster_view.ts";
 import { surveyDirectly } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
+import type { Authentication } from "../../../src/client/credentials.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { assert } from "../../../src/lib/assert.ts";
@@ -17,6 +18,9 @@ interface Topology {
   readonly leader: string;
 }
 
+/** The credentials and the space of every request. */
+type Access = Authentication & { readonly space: string | null };
+
 export class Route {
   private isDiscovering = false;
   private closed = false;
@@ -26,18 +30,18 @@ export class Route {
   private constructor(
     private readonly endpoints: readonly string[],
     private readonly spread: boolean,
-    readonly space: string | null,
+    readonly access: Access,
     private view: Topology,
   ) {}
 
   /** Finds the leader of the cluster at `endpoints`; `spread` sends to all nodes alike. Throws NO_LEADER at `deadline`. */
   static async find(
     endpoints: readonly string[],
-    { spread, space, deadline }: { readonly spread: boolean; readonly space: string | null; readonly deadline: number },
+    { spread, access, deadline }: { readonly spread: boolean; readonly access: Access; readonly deadline: number },
   ): Promise<Route> {
     for (;;) {
-      const { view, attempts } = await discover(endpoints, space);
-      if (view !== null) return new Route(endpoints, spread, space, view);
+      const { view, attempts } = await discover(endpoints, access);
+      if (view !== null) return new Route(endpoints, spread, access, view);
       if (performance.now() + discoveryIntervalMs >= deadline) throw noLeaderError(attempts);
       await sleep(discoveryIntervalMs);
     }
@@ -67,7 +71,7 @@ export class Route {
     if (this.isDiscovering || this.closed) return;
     this.isDiscovering = true;
     await sleep(discoveryIntervalMs);
-    const { view } = await discover(this.endpoints, this.space);
+    const { view } = await discover(this.endpoints, this.access);
     if (view !== null) this.view = view;
     this.isDiscovering = false;
   }
@@ -75,10 +79,10 @@ export class Route {
 
 async function discover(
   endpoints: readonly string[],
-  space: string | null,
+  access: Access,
 ): Promise<{ view: Topology | null; attempts: readonly Attempt[] }> {
   const deadline = performance.now() + 2 * discoveryTimeoutMs;
-  const client = new HttpClient({ endpoints, deadline, space });
+  const client = new HttpClient({ ...access, endpoints, deadline });
   const { reports, silent } = await surveyDirectly(client, endpoints);
   const leader = leaderOf(reports);
   const attempts = attemptsOf(silent);

@@ -64,7 +64,7 @@ async function measure(
   const deadline = performance.now() + Math.min(leaderTimeoutMs, context.globals.timeoutMs ?? Infinity);
   const route = await Route.find(endpoints, {
     spread: plan.consistency === "stale",
-    space: context.globals.space,
+    access: { ...context.authentication, space: context.globals.space },
     deadline,
   });
   const run = randomBytes(6).toString("hex");

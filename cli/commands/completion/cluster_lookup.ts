@@ -8,11 +8,10 @@ import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { noCompletions, type ClusterLookup, type ClusterObjectKind, type Completions } from "./suggestions.ts";
 import type { PartialLine } from "./partial_line.ts";
-import { connectionSettings, globalsInContext } from "../../client/contexts.ts";
-import { configureTls } from "../../client/security.ts";
+import { globalsInContext } from "../../client/contexts.ts";
+import { securityOf } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
 import { durationText } from "../../../src/lib/duration.ts";
-import { setProcessAuthorization } from "../../../src/client/credentials.ts";
 
 /** The timeout for the cluster. A response takes a few milliseconds, and users do not wait long after Tab. */
 const responseTimeoutMs = 150;
@@ -33,11 +32,9 @@ export function clusterLookup(
     try {
       const typed = globalsOf(line);
       const globals = globalsInContext(resolveGlobals(typed, context.env), context.env, typed.context);
-      const queryContext = { ...context, globals };
-      await configureTls(queryContext);
-      const { user, password, token } = connectionSettings(globals, context.env);
-      const hasSecret = (user === undefined ? token : password) !== undefined; // Tab never asks for a password
-      setProcessAuthorization((hasSecret ? await signIn(queryContext) : null) ?? null);
+      const selected = { ...context, globals };
+      const authorization = await signIn(selected, { asksPassword: false });
+      const queryContext = { ...selected, authentication: { security: await securityOf(selected), authorization } };
       const responses = endpointsOf(queryContext).map((endpoint) =>
         queries[kind](clientOf(queryContext, { endpoints: [endpoint], deadline }), prefix),
       );

@@ -114,7 +114,7 @@ async function ownCredentials(
   const { user: named, password } = givenCredentials(signedInUser(context), {});
   if (withPassword && named === undefined)
     throw usageError("context export", "--with-password requires a user with a password");
-  const hasToken = named === undefined && context.authorization !== undefined;
+  const hasToken = named === undefined && context.authentication.authorization !== null;
   const user = hasToken ? ((await adminOf(context).auth()).user ?? undefined) : named;
   return {
     ...(tls && (await certificateFor(user, tls, context))),
@@ -130,7 +130,7 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
   if (user === undefined || owner === undefined || owner === user) return { cert, key };
   const security = new ClientFiles(onlyCa(tls));
   const [endpoints, deadline] = [endpointsOf(context), performance.now() + timeoutMsDefault];
-  const client = new HttpClient({ endpoints, deadline, security });
+  const client = new HttpClient({ ...context.authentication, endpoints, deadline, security });
   const probes = (await client.resolve()).map((endpoint) =>
     client.tryCall(endpoint, "GET /v1/auth", {}, nodeTimeoutMsMax),
   );

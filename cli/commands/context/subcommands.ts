@@ -1,19 +1,17 @@
 /** Implements the subcommands of `proa context` that only edit or list the contexts file. */
 import { connectionSettings } from "../../client/contexts.ts";
 import { changeContexts, usesImportedFiles, withoutContext, withSavedContext } from "../../client/context_store.ts";
+import { securityOf } from "../../client/security.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { connectionVariable, contextNamed, type Contexts, readContexts } from "../../../src/client/contexts.ts";
-import { processSecurity } from "../../../src/client/security.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-export async function add(
-  request: RequestOf<"context add">,
-  { env, globals, output, runtime }: Context,
-): Promise<void> {
+export async function add(request: RequestOf<"context add">, context: Context): Promise<void> {
+  const { env, globals, output, runtime } = context;
   const { name } = request;
   const { endpoints, password, token, ...rest } = connectionSettings(globals, env);
   if (endpoints === undefined) throw usageError("context add", "--endpoints is required");
@@ -22,7 +20,8 @@ export async function add(
     throw new ProaError("ALREADY_EXISTS", `The context ${name} already exists`, { hint: "--replace overwrites it" });
   };
   rejectTaken(readContexts(env));
-  await processSecurity().materialFor(endpoints[0] ?? ""); // reports unusable certificate files before they are saved
+  const security = await securityOf(context);
+  await security.materialFor(endpoints[0] ?? ""); // reports unusable certificate files before they are saved
   const secret = rest.user === undefined ? { token } : { password };
   const saved = { endpoints, ...rest, ...secret };
   const after = changeContexts({ env, runtime }, (all) => withSavedContext(rejectTaken(all), name, saved, request));

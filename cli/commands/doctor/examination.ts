@@ -12,7 +12,7 @@ import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors
 import { collect, reportTimeoutMs } from "../../../src/doctor/collect.ts";
 import { machineId } from "../../../src/runtime/host_statistics.ts";
 import { type Examination, isReplica, type ReplicaHash } from "../../../src/doctor/examination.ts";
-import { processSecurity, type Security } from "../../../src/client/security.ts";
+import type { Security } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { hintText } from "../../../src/lib/errors.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
@@ -48,7 +48,7 @@ export async function examine(context: Context): Promise<Examination> {
       context.deadline,
     ),
     here: machineId(),
-    ownCertificate: await ownCertificateOf({ security: processSecurity(), endpoints }, context),
+    ownCertificate: await ownCertificateOf({ ...context.authentication, endpoints }, context),
     isDemo:
       demo === null
         ? context.globals.endpoints === null && collected.reports.length === 0 && stoppedNodeHint(context.env) === null
@@ -90,14 +90,14 @@ export async function ownCertificateOf(
 }
 
 /** No node has responded. Throws if the cause is on this side: certificates, ports or a short timeout. */
-async function rejectWrongConnection({ silent }: Survey, { globals }: Context): Promise<void> {
+async function rejectWrongConnection({ silent }: Survey, { globals, authentication }: Context): Promise<void> {
   const rejections = await Promise.all(
-    silent.map(({ endpoint }) => processSecurity().explain(endpoint, reportTimeoutMs)),
+    silent.map(({ endpoint }) => authentication.security.explain(endpoint, reportTimeoutMs)),
   );
   const rejection = rejections.find((found) => found !== null);
   if (rejection !== undefined) throw rejection;
   const error = noEndpointError("reach the cluster", attemptsOf(silent));
-  const explained = await withPortDiagnosis(error);
+  const explained = await withPortDiagnosis(error, authentication);
   if (explained !== error) throw explained;
   if (isShortTimeout(globals.timeoutMs) && silent.some(({ cause }) => cause === "timeout"))
     throw error.with({ code: "CHECK_FAILED" });

@@ -16,34 +16,55 @@ import {
   inspectDirectory,
   isEtcdMemberDirectory,
   obstaclesOf,
+  readIdentity,
   storedSnapshots,
 } from "../../../src/storage/mod.ts";
+import type { RecordedCluster } from "../../client/other_cluster.ts";
 import type { Context } from "../../context.ts";
 
 export type Addresses = Partial<Pick<NodeSettingValues, "servers" | "join">>;
 
 /** Where the members other than node `id` serve requests. Only for a process that runs no node. */
 export function knownPeers(directory: string, id: number, context: Context): readonly string[] {
-  const member = unlessFailed(() => new PkiDirectory(directory).readMember());
-  const servers = [
-    ...storedServers(directory, context),
-    ...(member === null ? [] : [member.self, ...member.seeds]),
-    ...(unlessFailed(() => readJoinedServers(directory))?.servers ?? []),
-  ];
+  const servers = [...storedServers(directory, context), ...serversInFiles(directory)];
   // A member of `proa etcd` may have only its peer port.
   const port = isEtcdMemberDirectory(directory) ? "replicate" : "service";
   const own = [readNodeFile(directory)?.[port], ...servers.flatMap((server) => (server.id === id ? server[port] : []))];
-  const all = [
-    ...(unlessFailed(() => readStartRecord(directory))?.peers ?? []),
-    ...recordedPeerAddresses(membersDirectory(context.env), directory),
-    ...servers.map((server) => server[port]),
-  ];
+  const all = [...peersInFiles(directory, context), ...servers.map((server) => server[port])];
   return [...new Set(all)].filter((address) => !own.includes(address));
+}
+
+/** The cluster of the node in `directory`, including that node. Does not read its log, which may be in use. */
+export function recordedCluster(directory: string, context: Context): RecordedCluster {
+  const node = readNodeFile(directory);
+  return {
+    clusterId: unlessFailed(() => readIdentity(directory))?.clusterId,
+    addresses: [
+      ...(node === null ? [] : [node.service, node.localService ?? node.service]),
+      ...peersInFiles(directory, context),
+      ...serversInFiles(directory).map(({ service }) => service),
+    ],
+  };
 }
 
 /** The service addresses that the settings of node `id` name. */
 export function peersIn({ servers = [], join: endpoints = [] }: Addresses, id: number): readonly string[] {
   return [...servers.flatMap((server) => (server.id === id ? [] : formatHostPort(server.service))), ...endpoints];
+}
+
+function peersInFiles(directory: string, { env }: Context): readonly string[] {
+  return [
+    ...(unlessFailed(() => readStartRecord(directory))?.peers ?? []),
+    ...recordedPeerAddresses(membersDirectory(env), directory),
+  ];
+}
+
+function serversInFiles(directory: string): readonly Pick<Server, "id" | "service" | "replicate">[] {
+  const member = unlessFailed(() => new PkiDirectory(directory).readMember());
+  return [
+    ...(member === null ? [] : [member.self, ...member.seeds]),
+    ...(unlessFailed(() => readJoinedServers(directory))?.servers ?? []),
+  ];
 }
 
 function storedServers(directory: string, { runtime }: Context): readonly Server[] {

@@ -1,6 +1,7 @@
 /** Connects `proa node repair` to the node's cluster. The files that normally serve that purpose may be the corrupt ones. */
 import { rootRole } from "../../../src/auth/rules.ts";
-import { plainHttp, processSecurity, type Security, setProcessSecurity } from "../../../src/client/security.ts";
+import type { Authentication } from "../../../src/client/credentials.ts";
+import { plainHttp, type Security } from "../../../src/client/security.ts";
 import { nullIfFailed, unlessFailed } from "../../../src/lib/errors.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import { validFor } from "../../../src/net/tls/member_certificate.ts";
@@ -13,48 +14,65 @@ import { type Identity, isEtcdMemberDirectory } from "../../../src/storage/mod.t
 import { clientOf } from "../../client/client.ts";
 import { hasContext } from "../../client/contexts.ts";
 import { endpointsOf, explicitEndpoints } from "../../client/endpoints.ts";
+import { isExplicit, selectsCluster, withoutContext } from "../../client/other_cluster.ts";
 import { surveyDirectly } from "../../client/survey.ts";
 import type { nodeDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
-import { knownPeers, peersIn } from "./known_peers.ts";
+import { knownPeers, peersIn, recordedCluster } from "./known_peers.ts";
 
 type Settings = Awaited<ReturnType<typeof nodeDirectoryOf>>;
 
 interface Route {
   readonly endpoints: readonly string[];
-  readonly security: Security;
+  readonly authentication: Authentication;
 }
 
 /** Long enough for the download of a large store. */
 const certificateLifetimeMs = 86_400_000;
 
-/**
- * Returns a context with the endpoints of the other members, and sets the certificates of this process. Flags and variables
- * win over the data directory. The current context comes last, because it may belong to another cluster.
- */
+/** Returns a context with the endpoints of the other members, and with credentials for them. */
 export async function connectToPeers(settings: Settings, identity: Identity, context: Context): Promise<Context> {
-  const { globals } = context;
-  const isChosen = !hasContext(globals) || globals.isContextTyped === true;
-  const given = { endpoints: endpointsOf(context), security: processSecurity() };
-  const known = [...peersIn(settings, identity.nodeId), ...knownPeers(settings.data, identity.nodeId, context)];
-  const endpoints = (isChosen ? explicitEndpoints(context) : null) ?? [...new Set(known)];
-  const { security: own, isRoot } = await ownCredentials(settings, context);
-  // A context's certificate may name a user with the role root, which the certificate of a static node does not.
-  const ordered = isRoot ? [own, given.security] : [given.security, own];
-  const securities = isChosen && globals.tls !== undefined ? [given.security] : [...new Set(ordered)];
-  const routes = [
-    ...(endpoints.length === 0 ? [] : securities.map((security) => ({ endpoints, security }))),
-    ...securities.map((security) => ({ endpoints: given.endpoints, security })),
-  ];
-  const use = (route: Route): Context => {
-    setProcessSecurity(route.security);
-    return { ...context, globals: { ...globals, endpoints: route.endpoints } };
-  };
+  const routes = await routesOf(settings, identity, context);
+  const use = ({ endpoints, authentication }: Route): Context => ({
+    ...context,
+    globals: { ...context.globals, endpoints },
+    authentication,
+  });
   for (const route of routes) {
     const found = await peersAt(use(route), settings.data, identity);
     if (found.length > 0) return use({ ...route, endpoints: found });
   }
-  return use(routes[0] ?? given);
+  return routes[0] === undefined ? context : use(routes[0]);
+}
+
+/**
+ * The routes to try, in order. Flags and variables win over the data directory. The current context comes last, and its
+ * credentials go to the recorded peers only if it leads to their cluster.
+ */
+async function routesOf(settings: Settings, { nodeId, clusterId }: Identity, context: Context): Promise<Route[]> {
+  const { globals, authentication: selected } = context;
+  const { data } = settings;
+  const isChosen = !hasContext(globals) || globals.isContextTyped === true;
+  const chosen = isChosen ? explicitEndpoints(context) : null;
+  const known = [...new Set([...peersIn(settings, nodeId), ...knownPeers(data, nodeId, context)])];
+  const { security, isRoot } = await ownCredentials(settings, context);
+  const explicit = (await withoutContext(context)).authentication;
+  const own = { security, authorization: explicit.authorization };
+  // A given certificate may name a user with the role root, which the certificate of a static node does not.
+  const candidatesWith = (given: Authentication): readonly Authentication[] => {
+    if (isChosen && globals.tls !== undefined) return [given];
+    if (security === plainHttp) return [given]; // a password that was meant for TLS is never sent without it
+    return isRoot ? [own, given] : [given, own];
+  };
+  const routesTo = (endpoints: readonly string[], candidates: readonly Authentication[]): Route[] =>
+    endpoints.length === 0 ? [] : candidates.map((authentication) => ({ endpoints, authentication }));
+  if (chosen !== null) return routesTo(chosen, candidatesWith(selected));
+  const addresses = [...known, ...recordedCluster(data, context).addresses];
+  const isSame = isExplicit(context) || (await selectsCluster({ clusterId, addresses }, context));
+  return [
+    ...routesTo(known, [...new Set([...(isSame ? candidatesWith(selected) : []), ...candidatesWith(explicit)])]),
+    ...routesTo(endpointsOf(context), isSame || known.length === 0 ? candidatesWith(selected) : [selected]),
+  ];
 }
 
 /** The endpoints at which other members respond. An endpoint of the node itself only helps to find them. */

@@ -285,7 +285,7 @@ export function startOptionsOf(
     data: resolve(values.data),
     startRecord: etcd === undefined ? record : undefined,
     hasDefaultServers: (atStart.id ?? atStart.servers) === undefined,
-    joinAuthorization: context.authorization,
+    joinAuthorization: context.authentication.authorization ?? undefined,
     joinTimeoutMs: Math.max(timeoutMsDefault, context.globals.timeoutMs ?? 0),
     managed: managedOptions(values, flags, context, logger),
     limits: limitsOf(values),

@@ -2,9 +2,9 @@
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
-import { hasContext } from "../../client/contexts.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { configureTls } from "../../client/security.ts";
+import { isExplicit, selectsCluster, withoutContext } from "../../client/other_cluster.ts";
+import { securityOf } from "../../client/security.ts";
 import { dataDirectoryOf } from "../../config/resolve.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { statusFields, statusSummary } from "./status_text.ts";
@@ -53,27 +53,28 @@ export function verifiedProcess(data: string, recorded: NodeFile): Pick<NodeFile
 
 /** Prints the status that one node reports. */
 export async function showNode({ data }: RequestOf<"node status">, context: Context): Promise<void> {
-  const { output, deadline } = context;
+  const { output } = context;
   const node = data === undefined ? null : nodeOf(data, context.runtime);
   const endpoints = node === null ? endpointsOf(context).slice(0, 1) : [node.localService ?? node.service];
-  if (data !== undefined) await useAdministratorCertificate(data, context);
-  const client = clientOf(context, { endpoints, deadline });
+  const startedAt = performance.now();
+  const connected = data === undefined ? context : await forNodeIn(data, context);
+  const deadline = context.deadline + (performance.now() - startedAt); // a silent context must not use up the timeout
+  const client = clientOf(connected, { endpoints, deadline });
   const status = await new Admin(() => client).status();
   output.result(status, () => (stdoutIsTerminal() ? statusSummary(status) : statusFields(status)));
 }
 
-/**
- * Connects with the files in the `pki` directory of a managed node, unless flags specify certificates. The current
- * context may belong to another cluster.
- */
-export async function useAdministratorCertificate(data: string, context: Context): Promise<void> {
-  const { globals } = context;
-  if (globals.tls !== undefined && !hasContext(globals)) return;
+/** Prefers certificates from flags, then those of a managed node. A context applies only if it leads to the node's cluster. */
+async function forNodeIn(data: string, context: Context): Promise<Context> {
   const { PkiDirectory } = await import("../../../src/server/managed/pki_directory.ts");
+  const { recordedCluster } = await import("./known_peers.ts");
+  const own = await withoutContext(context);
   const pki = new PkiDirectory(data);
-  if (!pki.has("member.json") || !pki.has("root.crt")) return;
-
-  await configureTls({ ...context, globals: { ...globals, tls: pki.pathsOf("root") } });
+  if (own.globals.tls === undefined && pki.has("member.json") && pki.has("root.crt")) {
+    const security = await securityOf({ ...own, globals: { ...own.globals, tls: pki.pathsOf("root") } });
+    return { ...own, authentication: { ...own.authentication, security } };
+  }
+  return isExplicit(context) || (await selectsCluster(recordedCluster(data, context), context)) ? context : own;
 }
 
 /** The node that runs on a data directory. Throws NOT_FOUND if there is none. */

@@ -16,13 +16,20 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { utf8Text } from "../../../src/lib/key_text.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
+import type { ClusterLookup } from "../completion/suggestions.ts";
+import { withoutContext } from "../../client/other_cluster.ts";
 import { signedInUser } from "../../client/contexts.ts";
 
 export async function shell(_request: unknown, context: Context): Promise<void> {
   const { runtime, globals, output } = context;
+  const env = environmentOf(context);
+  const isCurrent = globals.context !== undefined && globals.isContextTyped !== true && !context.env["PROA_CONTEXT"];
+  // As outside a shell, the current context applies to the endpoints of a line only if they are its own.
+  const envForEndpoints = isCurrent ? environmentOf(await withoutContext(context)) : env;
   const session = {
     self: runtime.self,
-    env: environmentOf(context),
+    env,
+    envForEndpoints,
     check: (words: readonly string[]) => rejectOtherCluster(globals.context, resolveAliases(words, commands)),
   };
   if (!isatty(0) || !isatty(1)) {
@@ -41,7 +48,10 @@ export async function shell(_request: unknown, context: Context): Promise<void> 
   process.on("SIGINT", () => undefined); // Ctrl-C interrupts the running command only
   const cluster = globals.context === undefined ? endpointsOf(context).join(",") : `context ${globals.context}`;
   output.note(`${cluster}, space ${globals.space ?? "default"}. Type help for commands, quit to leave.`);
-  const lookup = clusterLookup({ ...context, env: session.env }, promptTimeoutMs);
+  const lookup: ClusterLookup = (kind, prefix, line) => {
+    const variables = line.options.has("endpoints") ? envForEndpoints : env;
+    return clusterLookup({ ...context, env: variables }, promptTimeoutMs)(kind, prefix, line);
+  };
   const prompt = new Prompt({ ...session, commands, directory: null, historyFile: historyFileOf(context), lookup });
   if ((await prompt.run()) === "interrupt") process.exit(exitOfSignal.SIGINT);
 }

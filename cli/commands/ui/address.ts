@@ -1,5 +1,5 @@
 /** Addresses of dashboards. */
-import { processSecurity, type Security } from "../../../src/client/security.ts";
+import type { Security } from "../../../src/client/security.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
 import { ensureSecret } from "../../../src/demo/fault_files.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
@@ -7,7 +7,7 @@ import { defaultSpace } from "../../../src/wire/mod.ts";
 /** The dashboard opens on `space`, if one is given. */
 export async function dashboardUrl(
   service: string,
-  { security = processSecurity(), space = null }: { readonly security?: Security; readonly space?: string | null } = {},
+  { security, space }: { readonly security: Security; readonly space: string | null },
 ): Promise<string> {
   const isSecure = (await security.materialFor(service)) !== null;
   return `${isSecure ? "https" : "http"}://${service}/${spaceQuery(space)}`;

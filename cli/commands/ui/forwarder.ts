@@ -3,7 +3,7 @@ import { ClusterChoice, clusterHeader, otherCluster } from "../../../src/client/
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { type Exchange, exchange, type HttpRequest, type HttpResponse } from "../../../src/client/http/exchange.ts";
 import { parseServerError } from "../../../src/client/http/server_error.ts";
-import type { Security } from "../../../src/client/security.ts";
+import type { Authentication } from "../../../src/client/credentials.ts";
 import { type Attempt, proa, ProaError } from "../../../src/lib/errors.ts";
 import { attemptsOf } from "../../../src/api/cluster_view.ts";
 import { attemptOf } from "../../../src/api/endpoints.ts";
@@ -14,11 +14,8 @@ import { systemPlatform } from "../../../src/runtime/platform.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
 
 /** How to reach a cluster, and as which user. */
-export interface Connection {
+export interface Connection extends Authentication {
   readonly endpoints: readonly string[];
-  readonly security: Security;
-  /** The `Authorization` header; null sends none. */
-  readonly authorization: string | null;
 }
 
 /** The age at which a request triggers a new survey of the members. Milliseconds. */

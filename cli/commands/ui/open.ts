@@ -3,12 +3,13 @@ import { connectionFlags } from "../../client/connection_options.ts";
 import { stoppedNodeHint } from "../../client/stopped_node.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
+import { selectsAnyOf, withoutContext } from "../../client/other_cluster.ts";
 import { clusterIn } from "../demo/cluster.ts";
 import { dashboardUrl, demoDashboardUrl } from "./address.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
 import { attemptOf } from "../../../src/api/endpoints.ts";
 import { exchange } from "../../../src/client/http/exchange.ts";
-import { processSecurity, type Security } from "../../../src/client/security.ts";
+import type { Security } from "../../../src/client/security.ts";
 import { ensureSecret } from "../../../src/demo/fault_files.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { isTypedCommand } from "../../input/typed_command.ts";
@@ -26,8 +27,10 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
   const demo = dir === undefined && demoDirectory(context.env) === null ? null : clusterIn(dir, context);
   const demoServices = demo === null ? [] : servicesOf(demo);
   const endpoints = dir === undefined ? endpointsOf(context) : demoServices;
-  const security = (dir === undefined ? undefined : demo?.security) ?? processSecurity();
-  const authorization = context.authorization ?? null;
+  const { security, authorization } =
+    dir === undefined || demo === null
+      ? context.authentication
+      : { security: demo.security, authorization: await demoAuthorization(demoServices, context) };
   const [first] = endpoints;
   const isSecure = first !== undefined && (authorization !== null || (await security.materialFor(first)) !== null);
   const isInteractive = !print && stdoutIsTerminal() && context.output.mode === "table" && isTypedCommand();
@@ -58,7 +61,7 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
   const url =
     demo !== null && demoServices.includes(service)
       ? await demoDashboardUrl(demo, service, space)
-      : await dashboardUrl(service, { space });
+      : await dashboardUrl(service, { security, space });
   const isOpened = !print && (await openInBrowser(url, context.env));
   context.output.result({ url, opened: isOpened }, () => `${url}\n`);
   if (!print && !isOpened) context.output.note("no browser found; open the URL manually");
@@ -67,6 +70,12 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
 /** The service addresses of a demo's nodes; none if no node of it is running. */
 function servicesOf(demo: LocalCluster): readonly string[] {
   return demo.running().length === 0 ? [] : (demo.file()?.servers ?? []).map(({ service }) => formatHostPort(service));
+}
+
+/** The password of a context applies to a demo only if the context names one of its nodes. */
+async function demoAuthorization(services: readonly string[], context: Context): Promise<string | null> {
+  const { authentication } = selectsAnyOf(services, context) ? context : await withoutContext(context);
+  return authentication.authorization;
 }
 
 /** Uses a route that needs no authentication. */

@@ -13,7 +13,6 @@ import { Gateway } from "./gateway.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 import { readContexts, type SavedContext } from "../../../src/client/contexts.ts";
 import { authorizationOf } from "../../../src/client/credentials.ts";
-import { processSecurity } from "../../../src/client/security.ts";
 import { type ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 
@@ -77,7 +76,10 @@ function problemText(problem: ProaError | null, { globals: { context } }: Contex
  * Returns `first` with the certificates and the password or token that its context has now. Flags and variables keep
  * their precedence. The credentials of a context that has moved to other endpoints are not used.
  */
-function followContext(first: Connection, { globals: { context: name, tls }, env }: Context): () => Connection {
+function followContext(
+  first: Connection,
+  { globals: { context: name, tls }, env, authentication }: Context,
+): () => Connection {
   const read = (): SavedContext | undefined => {
     // The file cannot be read while it is being edited.
     return name === undefined ? undefined : unlessFailed(() => readContexts(env))?.contexts.get(name);
@@ -85,7 +87,9 @@ function followContext(first: Connection, { globals: { context: name, tls }, env
   const initial = read();
   if (initial === undefined) return () => first;
   const hasSavedFiles =
-    first.security === processSecurity() && tls?.ca === (initial.ca ?? null) && tls.cert === (initial.cert ?? null);
+    first.security === authentication.security &&
+    tls?.ca === (initial.ca ?? null) &&
+    tls.cert === (initial.cert ?? null);
   const hasSavedUser = first.authorization === authorizationIn(initial);
   let [used, current] = [JSON.stringify(initial), first];
   return () => {

@@ -12,14 +12,12 @@ import { hasCode } from "../../../src/lib/system_errors.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { asProaError, type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
-import { configureTls } from "../../client/security.ts";
+import { securityOf } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
 import { warn } from "../../output/output.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import { parseBound, parseKey } from "../../input/key_encoding.ts";
-import { setProcessAuthorization } from "../../../src/client/credentials.ts";
-import { plainHttp, setProcessSecurity } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { describeCondition } from "../../../src/client/watch/wait_for.ts";
 import { unpin } from "../../../src/lib/pinned_endpoint.ts";
@@ -181,11 +179,8 @@ async function withCurrentSettings(context: Context): Promise<Context> {
   const current = isSwitch ? context : { ...context, globals };
   const { user, token } = current.globals;
   const isAsBefore = user === context.globals.user && token === context.globals.token;
-  const isAnonymous = user === null && token === undefined;
-  setProcessAuthorization((isAsBefore ? context.authorization : isAnonymous ? null : await signIn(current)) ?? null);
-  setProcessSecurity(plainHttp);
-  await configureTls(current);
-  return current;
+  const authorization = isAsBefore ? context.authentication.authorization : await signIn(current);
+  return { ...current, authentication: { security: await securityOf(current), authorization } };
 }
 
 function reasonsOf(body: Uint8Array): string {

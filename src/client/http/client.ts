@@ -39,9 +39,9 @@ export interface HttpClientOptions {
   readonly space?: string | null;
   /** Called with one line for each exchange. */
   readonly trace?: (line: string) => void;
-  /** Default: the TLS settings of the process. */
+  /** Default: no TLS. */
   readonly security?: Security;
-  /** The `Authorization` header; null sends none. Default: the header of the process. */
+  /** The `Authorization` header. Null or omitted: none. */
   readonly authorization?: string | null | undefined;
   /** Keeps requests away from endpoints of another cluster. */
   readonly clusters?: ClusterChoice;

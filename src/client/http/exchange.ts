@@ -1,8 +1,8 @@
 /** Sends one HTTP request to one endpoint and returns the outcome as a value. Never retries. */
 import { ProaError } from "../../lib/errors.ts";
 import { onAbort } from "../../lib/signals.ts";
-import { authorizationHeaders, processAuthorization } from "../credentials.ts";
-import { processSecurity, type Security } from "../security.ts";
+import { authorizationHeaders } from "../credentials.ts";
+import { plainHttp, type Security } from "../security.ts";
 import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "../../runtime/fetch_failure.ts";
 import { type Platform, systemPlatform } from "../../runtime/platform.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
@@ -46,7 +46,7 @@ export interface ExchangeLimits {
   readonly totalTimeoutMs: number;
 }
 
-/** The defaults are those of the process. */
+/** By default, a request has neither TLS nor credentials. */
 export interface Sender {
   readonly security?: Security | undefined;
   /** The `Authorization` header; null sends none. */
@@ -66,12 +66,7 @@ export async function exchange(
   target: string,
   request: HttpRequest,
   limits: ExchangeLimits,
-  {
-    security = processSecurity(),
-    authorization = processAuthorization(),
-    platform = systemPlatform,
-    closing,
-  }: Sender = {},
+  { security = plainHttp, authorization = null, platform = systemPlatform, closing }: Sender = {},
 ): Promise<Exchange> {
   const { clock } = platform;
   const { endpoint, address } = unpin(target);

@@ -6,7 +6,7 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { type AttemptCause, CorruptError, ProaError } from "../../lib/errors.ts";
 import { errorCode } from "../../lib/system_errors.ts";
-import { authorizationHeaders, processAuthorization } from "../credentials.ts";
+import { authorizationHeaders } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import {
   BundleWriter,
@@ -17,7 +17,7 @@ import {
   type RpcResponse,
 } from "../../wire/mod.ts";
 import { pathInSpace } from "../../api/space_path.ts";
-import { processSecurity, type Security } from "../security.ts";
+import { plainHttp, type Security } from "../security.ts";
 import { transientCodes } from "../call_errors.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import type { Failure } from "../retry.ts";
@@ -60,9 +60,9 @@ export interface RpcConnectionOptions {
    * failing the requests of all others. Milliseconds. Default: 0.
    */
   readonly silenceMsMin?: number;
-  /** Default: the process-wide TLS settings. */
+  /** Default: no TLS. */
   readonly security?: Security;
-  /** The `Authorization` header; null sends none. Default: the process-wide header. */
+  /** The `Authorization` header. Null or omitted: none. */
   readonly authorization?: string | null;
   /** Extra headers for each handshake. */
   readonly headers?: () => Readonly<Record<string, string>>;
@@ -187,7 +187,7 @@ export class RpcConnection {
   };
 
   private connect(): void {
-    const { endpoint, security = processSecurity() } = this.options;
+    const { endpoint, security = plainHttp } = this.options;
     try {
       const material = security.materialFor(endpoint);
       if (!(material instanceof Promise)) return this.open(material);
@@ -215,7 +215,7 @@ export class RpcConnection {
 
   private open(tls: ClientMaterial | null): void {
     const { endpoint, address } = unpin(this.options.endpoint);
-    const { timers, connectTimeoutMs, space = null, authorization = processAuthorization() } = this.options;
+    const { timers, connectTimeoutMs, space = null, authorization = null } = this.options;
     const { platform = systemPlatform } = this.options;
     const socket = platform.openWebSocket(endpoint, pathInSpace(requestOf("GET /rpc", {}).path, space), {
       tls,

@@ -17,6 +17,10 @@ export class ClientFiles {
     this.paths = completePaths(paths);
   }
 
+  get hasOwnCa(): boolean {
+    return sourceNames(this.paths).ca !== null;
+  }
+
   /** The current certificates for a new connection to any endpoint. Throws TLS_FAILED if the files cannot be read. */
   materialFor(): ClientMaterial {
     const state = fingerprintFiles(this.paths);

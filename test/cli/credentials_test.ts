@@ -1,0 +1,103 @@
+/** The credentials of a context go only to its own cluster, whichever way a command finds other nodes. */
+import { expect, test } from "bun:test";
+import { join } from "node:path";
+import { readNodeFile, writeNodeFile } from "../../src/host/node_file.ts";
+import { startNode } from "../../src/mod.ts";
+import { readIdentity } from "../../src/storage/mod.ts";
+import { desertedEndpoint, foreignNode, type Reaction, refusal, withServers } from "../client/foreign_server.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { commandsWith } from "./in_process.ts";
+import { proa as executable } from "./proa.ts";
+
+const basic = (user: string): string => `Basic ${btoa(user)}`;
+
+interface Site {
+  readonly HOME: string;
+  readonly run: ReturnType<typeof commandsWith>;
+  /** A stub that serves the node in `data` and its only peer. */
+  readonly local: string;
+  /** A stub that the data directory does not list. */
+  readonly remote: string;
+  /** Makes `remote` a node of the cluster in `data`. */
+  joinRemote(): void;
+  /** The distinct `Authorization` headers that `local` has received since the last call. */
+  received(): readonly (string | undefined)[];
+}
+
+async function withSite(body: (site: Site) => Promise<void>): Promise<void> {
+  const headers: (string | undefined)[] = [];
+  let [localCluster, remoteCluster] = ["", "other"];
+  const denial = (cluster: string): Reaction =>
+    refusal(401, { code: "UNAUTHORIZED", exit: 8 }, { "X-Proa-Cluster": cluster });
+  const stubs = [
+    foreignNode((request) => {
+      headers.push(request.headers.authorization);
+      return denial(localCluster);
+    }),
+    foreignNode(() => denial(remoteCluster)),
+  ];
+  await withServers(stubs, ({ endpoint: local }, { endpoint: remote }) =>
+    inTempDirectory(async (HOME) => {
+      const data = join(HOME, "data");
+      const [first, second, third] = [await desertedEndpoint(), await desertedEndpoint(), await desertedEndpoint()];
+      await using _node = await startNode({ data, id: 1, servers: `1,${first},${second};2,${third},${local}` });
+      writeNodeFile(data, { ...readNodeFile(data), localService: local });
+      localCluster = readIdentity(data).clusterId;
+      await body({
+        HOME,
+        local,
+        remote,
+        run: commandsWith({ cwd: HOME, env: { HOME } }),
+        joinRemote: () => void (remoteCluster = localCluster),
+        received: () => [...new Set(headers.splice(0).filter((header) => header !== undefined))],
+      });
+    }),
+  );
+}
+
+const dataLines = ["node status --data data", "node repair --data data --yes"];
+
+test("a command that finds its nodes in a data directory sends them no credentials of another cluster", () =>
+  withSite(async ({ run, remote, received }) => {
+    await run(`PROA_PASSWORD=secret proa context add password -e ${remote} --user ada`);
+    await run(`PROA_TOKEN=secret proa context add token -e ${remote}`);
+    const file = { format: "proa-connection", version: 1, endpoints: [remote], user: "ada", password: "secret" };
+    for (const start of [
+      "proa",
+      "proa --user ada",
+      "proa --context password",
+      "PROA_CONTEXT=token proa",
+      `PROA_CONNECTION=${btoa(JSON.stringify(file))} proa`,
+      `PROA_CONTEXT=password PROA_ENDPOINTS=${remote} PROA_USER=ada:secret proa`, // as in proa shell
+    ])
+      for (const line of dataLines) {
+        await run(`${start} ${line}`);
+        expect([start, line, received()]).toEqual([start, line, []]);
+      }
+  }));
+
+test("the nodes of a data directory get the credentials of flags, of variables, and of their own context", () =>
+  withSite(async ({ run, local, remote, received, joinRemote }) => {
+    const expectSent = async (start: string, header: string): Promise<void> => {
+      for (const line of dataLines) {
+        await run(`${start} ${line}`);
+        expect([start, line, received()]).toEqual([start, line, [header]]);
+      }
+    };
+    await run(`PROA_PASSWORD=secret proa context add remote -e ${remote} --user ada`);
+    await run(`PROA_PASSWORD=own proa context add local -e ${local.replace("127.0.0.1", "localhost")} --user eve`);
+    await expectSent("proa --user bob:typed", basic("bob:typed"));
+    await expectSent("PROA_TOKEN=given proa", "Bearer given");
+    await expectSent("PROA_CONTEXT=local proa", basic("eve:own"));
+    joinRemote();
+    await expectSent("proa", basic("ada:secret"));
+  }));
+
+test("a shell does not send the password of the current context to the endpoints of a line", () =>
+  withSite(async ({ HOME, run, local, remote, received }) => {
+    await run(`PROA_PASSWORD=secret proa context add remote -e ${remote} --user ada`);
+    await executable(["shell"], { env: { HOME }, stdin: `get a -e ${local}\n` });
+    expect(received()).toEqual([]);
+    await executable(["shell", "--user", "bob:typed"], { env: { HOME }, stdin: `get a --endpoints=${local}\n` });
+    expect(received()).toEqual([basic("bob:typed")]);
+  }));
