@@ -12,6 +12,7 @@ import {
   root,
   virtualModules,
   write,
+  writeCommonJs,
 } from "./settings.mjs";
 import { buildVendorFiles, dashboard, polyfill, vendorFile } from "./vendor.mjs";
 
@@ -44,7 +45,7 @@ export async function buildCode(out, version) {
   ]);
   await Promise.all([
     ...filesOf(esm).map(async ([path, code]) => write(path, await compact(withoutImportOfFs(code)))),
-    ...filesOf(library).map(async ([path, code]) => write(path, await compact(await toCommonJs(code)))),
+    ...filesOf(library).map(async ([path, code]) => writeCommonJs(path, await compact(await toCommonJs(code)))),
   ]);
   write(join(out, "cjs", "package.json"), '{ "type": "commonjs" }\n');
   return [...bundledFiles(esm.metafile), ...vendorFiles];

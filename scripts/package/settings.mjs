@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
+import { transform } from "esbuild";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -48,4 +49,19 @@ export function bundledFiles({ outputs }) {
 export function write(path, text) {
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, text);
+}
+
+/** A line break after an odd number of backslashes. */
+const lineContinuation = /(?<!\\)((?:\\\\)*)\\\n/g;
+
+/**
+ * Joins the strings that {@link lineLimit} has continued on the next line. Rollup's CommonJS plugin indents the lines of a
+ * file, which would put a tab into each of these strings.
+ */
+export async function writeCommonJs(path, code) {
+  const joined = code.replace(lineContinuation, "$1");
+  // In a tagged template, a continuation is part of the value.
+  const [before, after] = await Promise.all([code, joined].map((text) => transform(text, { minifyWhitespace: true })));
+  if (before.code !== after.code) throw new Error(`joining the continued lines changes the meaning of ${path}`);
+  write(path, joined);
 }

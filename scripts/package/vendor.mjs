@@ -7,7 +7,7 @@ import { isBuiltin } from "node:module";
 import { basename, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { build, transform } from "esbuild";
-import { bundledFiles, common, lineLimit, root, virtualModules } from "./settings.mjs";
+import { bundledFiles, common, lineLimit, root, virtualModules, writeCommonJs } from "./settings.mjs";
 
 /** The dashboard is one large string, which is shared in the same way. */
 export const dashboard = "src/ui/bundle.ts";
@@ -27,7 +27,7 @@ export async function buildVendorFiles({ graph, libraries, outdir }) {
     const head = library === polyfill.neededBy ? `import "${polyfill.name}";` : "";
     return `${head}export { ${(await importedNames(graph, library)).join()} } from "${library}";`;
   });
-  const { metafile } = await build({
+  const { metafile, outputFiles } = await build({
     ...common,
     entryPoints: [...libraries, dashboard].map((name) => ({
       in: `library:${name}`,
@@ -41,8 +41,12 @@ export async function buildVendorFiles({ graph, libraries, outdir }) {
     minify: true,
     lineLimit,
     banner: { js: '"use strict";' }, // as in the ES modules that they were
-    plugins: [entries, builtinsWithoutRequire, englishOnly, withoutKerberos],
+    plugins: [entries, builtinsWithoutRequire, englishOnly, withoutOptionalPackages],
+    write: false,
   });
+  const [unbundled] = Object.values(metafile.outputs).flatMap(({ imports }) => imports);
+  if (unbundled !== undefined) throw new Error(`a library requires ${unbundled.path}, which is not bundled`);
+  await Promise.all(outputFiles.map(({ path, text }) => writeCommonJs(path, text)));
   return bundledFiles(metafile);
 }
 
@@ -96,11 +100,13 @@ const englishOnly = {
     })),
 };
 
-/** The proxy agents import this optional package for a feature that proa does not use. A user's bundler would miss it. */
-const withoutKerberos = {
-  name: "kerberos",
+/** The proxy agents and ws work without these packages. A user's bundler would search for them, and warn or fail. */
+const optionalPackages = /^(kerberos|supports-color|bufferutil|utf-8-validate)$/;
+
+const withoutOptionalPackages = {
+  name: "optional packages",
   setup(bundler) {
-    bundler.onResolve({ filter: /^kerberos$/ }, ({ path }) => ({ path, namespace: "absent" }));
+    bundler.onResolve({ filter: optionalPackages }, ({ path }) => ({ path, namespace: "absent" }));
     bundler.onLoad({ filter: /./, namespace: "absent" }, () => ({ contents: 'throw new Error("not installed");' }));
   },
 };

@@ -6,7 +6,8 @@ import { play, transcripts } from "../e2e/transcript.ts";
 import { nodeBuild, nodeVersions } from "../helpers/node_builds.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { clientConsumer, expectBundleToRun, serverConsumer, sourceOf, withConsumerServers } from "../long/consumers.ts";
+import { bundlers, expectBundleToRun } from "../long/bundlers.ts";
+import { clientConsumer, serverConsumer, sourceOf, withConsumerServers } from "../long/consumers.ts";
 import { inProject, modulesIn, obstacleToRegistry, withPackedPackage } from "../long/project.ts";
 
 const obstacle = missing(["micromamba"]) ?? (await obstacleToRegistry());
@@ -26,17 +27,18 @@ test.skipIf(obstacle !== null)(
 );
 
 test.skipIf(obstacle !== null)(
-  `the package and the sources run as ESM and CommonJS bundles, minified or not${leftOut(obstacle)}`,
+  `the package and the sources run as ESM and CommonJS bundles of every bundler, minified or not${leftOut(obstacle)}`,
   () =>
     inPackedProject((installed) =>
       withConsumerServers(async (runConsumer) => {
         const oldestClient = await nodeBuild(nodeVersions.oldestClient);
         const oldestNode = await nodeBuild(nodeVersions.oldestNode);
-        for (const project of [installed, null])
+        const sources = { bundler: "esbuild", project: null } as const;
+        for (const input of [sources, ...bundlers.map((bundler) => ({ bundler, project: installed }))])
           for (const format of ["esm", "cjs"] as const)
             for (const minify of [false, true]) {
-              await expectBundleToRun(clientConsumer, { project, format, minify }, [runConsumer, oldestClient]);
-              await expectBundleToRun(serverConsumer, { project, format, minify }, [runConsumer, oldestNode]);
+              await expectBundleToRun(clientConsumer, { ...input, format, minify }, [runConsumer, oldestClient]);
+              await expectBundleToRun(serverConsumer, { ...input, format, minify }, [runConsumer, oldestNode]);
             }
       }),
     ),

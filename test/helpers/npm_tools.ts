@@ -5,18 +5,20 @@ import { dirname, join } from "node:path";
 import { fixedEnvironment, installerEnvironment } from "./child_process.ts";
 import { run } from "./run.ts";
 
-const manifests = join(import.meta.dirname, "..", "tools");
+const source = join(import.meta.dirname, "..", "tools");
 
-/** The folder that has their `node_modules`. The first call for a lockfile installs them in the user's cache directory. */
+/** A copy of test/tools with its `node_modules`. The first call installs the copy in the user's cache directory. */
 export async function npmTools(): Promise<string> {
-  const lockfile = readFileSync(join(manifests, "package-lock.json"));
-  const name = createHash("sha256").update(lockfile).digest("hex").slice(0, 16);
+  const contents = ["../tools/package-lock.json", "../tools/bundle.mjs"].map((path) =>
+    readFileSync(new URL(path, import.meta.url)),
+  );
+  const name = createHash("sha256").update(Buffer.concat(contents)).digest("hex").slice(0, 16);
   const directory = join(fixedEnvironment.XDG_CACHE_HOME, "proa-ci-npm-tools", name);
   if (existsSync(directory)) return directory;
   mkdirSync(dirname(directory), { recursive: true });
   const temporary = mkdtempSync(`${directory}-`);
   try {
-    cpSync(manifests, temporary, { recursive: true });
+    cpSync(source, temporary, { recursive: true });
     const install = ["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
     const { status, stderr } = await run("npm", install, { cwd: temporary, env: installerEnvironment });
     if (status !== 0) throw new Error(`Cannot install the packages of test/tools: ${stderr}`);

@@ -1,6 +1,4 @@
 /** Programs that use the entry points as a service would, for bundlers and for Jest, and the servers that they need. */
-import { expect } from "bun:test";
-import { build, type Plugin } from "esbuild";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startNode } from "../../src/mod.ts";
@@ -9,7 +7,6 @@ import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { withS3Mock } from "../helpers/s3_mock.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { root, sourceOfEntry } from "./project.ts";
 
 /** An async function body. It sees each entry point under its name in `imports`, `assert` and `given`. */
 export interface Consumer {
@@ -22,8 +19,11 @@ export const clientConsumer: Consumer = {
   body: `
   for (const options of [{ endpoints: [given.plain] }, { endpoints: [given.secure], tls: { cert: given.clientCert } }]) {
     const client = proaClient.connect({ ...options, timeoutMs: 30_000 });
-    await client.put(given.data, "1");
-    assert.equal((await client.get(given.data)).text, "1");
+    // The WebSocket library treats frames differently by their length.
+    for (const value of ["1", "é".repeat(200), "x".repeat(200_000)]) {
+      await client.put(given.data, value);
+      assert.equal((await client.get(given.data)).text, value);
+    }
     assert.equal((await client.admin.status()).role, "leader"); // over HTTP
     client.close();
   }
@@ -43,7 +43,7 @@ export const simulationConsumer: Consumer = {
   assert.ok(testing.simulate(options).restores > 0);`,
 };
 
-/** Loads the parts that are imported lazily: TLS, the etcd API, the dashboard, tokens, encryption and the AWS SDK. */
+/** Loads the parts that are imported lazily: TLS, the etcd API, the dashboard, tokens, bcrypt, encryption and the AWS SDK. */
 export const serverConsumer: Consumer = {
   imports: { proa: "proa", proaClient: "proa/client", raft: "proa/raft", testing: "proa/raft/testing" },
   body: `
@@ -66,7 +66,11 @@ export const serverConsumer: Consumer = {
   while (backups.state === "pending");
   assert.equal(backups.state, "ok", JSON.stringify(backups));
   await client.admin.addUser({ name: "root", password: "correct horse", roles: ["root"] });
+  const hashedPassword = btoa("$2b$04$EBrTM/9lL8Os5Dx2NChMq.VNNHURlk.1mmkpUuePQDq..DSfsqv7.");
+  const user = { method: "POST", body: JSON.stringify({ name: "ada", hashedPassword }) };
+  assert.match(await (await fetch("http://127.0.0.1:" + given.ports[2] + "/v3/auth/user/add", user)).text(), /header/);
   await client.admin.setAuth(true);
+  assert.ok((await client.admin.signIn({ user: "ada", password: "pässword" })).token);
   assert.ok((await client.admin.signIn({ user: "root", password: "correct horse" })).token);
   client.close();
   await node.stop();
@@ -100,42 +104,8 @@ async function main() {${body}
 `;
 }
 
-export interface Bundling {
-  /** The project that has the package installed, or null for the sources of this clone. */
-  readonly project: string | null;
-  readonly format: ModuleFormat;
-  readonly minify: boolean;
-}
-
 /** Runs Node.js with the environment that a consumer expects. */
 export type RunConsumer = (node: string, args: readonly string[], cwd?: string) => ReturnType<typeof run>;
-
-/** Bundles without any workaround, and runs the bundle in a directory that has no packages. */
-export function expectBundleToRun(
-  consumer: Consumer,
-  { project, format, minify }: Bundling,
-  [runConsumer, node]: readonly [RunConsumer, string],
-): Promise<void> {
-  return inTempDirectory(async (directory) => {
-    const outfile = join(directory, format === "esm" ? "bundle.mjs" : "bundle.cjs");
-    const contents = `${sourceOf(consumer, format)}main().then(() => console.log("done"));`;
-    const { warnings } = await build({
-      stdin: { contents, resolveDir: project ?? root },
-      ...(project === null && { plugins: [sourceEntries], target: "node20.19" }), // the sources have `using`
-      ...{ bundle: true, platform: "node", format, minify, outfile, logLevel: "silent" },
-    });
-    expect({ project, format, minify, warnings, ...(await runConsumer(node, [outfile], directory)) }).toEqual({
-      ...{ project, format, minify, warnings: [] },
-      ...{ status: 0, stdout: "done\n", stderr: "" },
-    });
-  });
-}
-
-const sourceEntries: Plugin = {
-  name: "source entries",
-  setup: (bundler) =>
-    bundler.onResolve({ filter: /^proa(\/|$)/ }, ({ path }) => ({ path: join(root, sourceOfEntry[path] ?? "") })),
-};
 
 /** The public key of test/released/level_5/identity.txt. */
 const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";

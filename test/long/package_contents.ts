@@ -58,6 +58,15 @@ export async function expectLeanClient({ project }: Installed): Promise<void> {
     expect((await textOf(`export { connect } from "${entry}";`)).length).toBeLessThan(0.8 * mebibyte);
 }
 
+/** Rollup indents CommonJS files, which changes a string that continues on the next line. A program runs few of them. */
+export async function expectNoContinuedStrings({ project }: Installed): Promise<void> {
+  const folder = join(project, "node_modules", "proa", "dist", "npm");
+  const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
+  const commonJs = files.filter((name) => /\.cjs$|^cjs\/.*\.js$/.test(name));
+  expect(commonJs.length).toBeGreaterThan(20);
+  expect(commonJs.filter((name) => readFileSync(join(folder, name), "utf8").includes("\\\n"))).toEqual([]);
+}
+
 /** Stack traces and the console show these names. */
 export async function expectReadableNames({ project, nodes }: Installed): Promise<void> {
   const program = `

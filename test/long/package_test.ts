@@ -1,6 +1,7 @@
 /**
- * The npm package in a project outside of the checkout. Needs micromamba for other versions of Node.js. The release check
- * installs it with npm, which needs the package registry. test/extended/packaged_test.ts has the slower checks.
+ * The npm package in a project outside of the checkout. Needs micromamba for other versions of Node.js, and the
+ * package registry for the bundlers. The release check installs the package with npm. test/extended/packaged_test.ts has
+ * the slower checks.
  */
 import { expect, test } from "bun:test";
 import { runsAllSetups, variants } from "../helpers/all_setups.ts";
@@ -16,9 +17,9 @@ import { obstacleToReleasedBuilds } from "../helpers/released_build.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { missing } from "../helpers/tools.ts";
+import { expectBundleToRun } from "./bundlers.ts";
 import {
   clientConsumer,
-  expectBundleToRun,
   type RunConsumer,
   serverConsumer,
   simulationConsumer,
@@ -27,6 +28,7 @@ import {
 } from "./consumers.ts";
 import {
   expectLeanClient,
+  expectNoContinuedStrings,
   expectReadableNames,
   expectSelfContainedTypes,
   expectSmallInstall,
@@ -107,7 +109,7 @@ interface Scene {
 }
 
 test.skipIf(obstacle !== null)(
-  `the npm package is small, keeps the released declarations, and runs as a command, by import and by require${runsAllSetups ? ", in bundles and on every runtime" : ""}`,
+  `the npm package is small, keeps the released declarations, and runs as a command, by import, by require and in bundles${runsAllSetups ? ", on every runtime" : ""}`,
   async () => {
     const nodes = {
       oldestClient: await nodeBuild(nodeVersions.oldestClient),
@@ -118,12 +120,14 @@ test.skipIf(obstacle !== null)(
       const checks = [
         commandRuns,
         entryPointsRun,
+        bundlesRun,
         expectReleasedApi,
         expectSmallInstall,
         expectLeanClient,
         expectReadableNames,
+        expectNoContinuedStrings,
         expectSelfContainedTypes,
-        ...(runsAllSetups ? [programsRun, bundlesRun] : []),
+        ...(runsAllSetups ? [programsRun, sourceBundlesRun] : []),
       ];
       const results = await Promise.allSettled(checks.map((check) => check(scene)));
       expect(results.flatMap((result) => (result.status === "rejected" ? String(result.reason) : []))).toEqual([]);
@@ -197,11 +201,22 @@ async function programsRun({ project, nodes }: Scene): Promise<void> {
   expect([...reports]).toEqual([expect.stringContaining('"seeds":1')]); // the same run on every runtime
 }
 
+/** One run of each bundler. Only the fastest two bundle a node, and test/extended/packaged_test.ts has all combinations. */
 async function bundlesRun({ project, nodes, runConsumer }: Scene): Promise<void> {
-  const fromSource = { project: null, format: "esm", minify: false } as const;
+  for (const [consumer, node, bundling] of [
+    [clientConsumer, nodes.oldestClient, { bundler: "rollup", format: "esm", minify: false }],
+    [clientConsumer, nodes.oldestClient, { bundler: "vite7", format: "esm", minify: true }],
+    [clientConsumer, nodes.oldestClient, { bundler: "webpack", format: "cjs", minify: false }],
+    [serverConsumer, nodes.oldestNode, { bundler: "vite8", format: "esm", minify: true }],
+    [serverConsumer, nodes.oldestNode, { bundler: "esbuild", format: "cjs", minify: true }],
+  ] as const)
+    await expectBundleToRun(consumer, { ...bundling, project }, [runConsumer, node]);
+}
+
+async function sourceBundlesRun({ nodes, runConsumer }: Scene): Promise<void> {
+  const fromSource = { bundler: "esbuild", project: null, format: "esm", minify: false } as const;
   await expectBundleToRun(serverConsumer, fromSource, [runConsumer, nodes.oldestNode]);
-  for (const bundling of [fromSource, { project, format: "cjs", minify: true } as const])
-    await expectBundleToRun(clientConsumer, bundling, [runConsumer, nodes.oldestClient]);
+  await expectBundleToRun(clientConsumer, fromSource, [runConsumer, nodes.oldestClient]);
 }
 
 /** Without `require` of ES modules, Node.js loads the CommonJS copy, as Jest does. */

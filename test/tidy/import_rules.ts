@@ -261,7 +261,8 @@ function problemOfTest(from: string, item: Import): string | null {
   if (specifier === "zod" && from.startsWith("test/runtime/client/")) return null;
   if (specifier === "yaml" && from === "test/long/hosts_test.ts") return null;
   if (specifier === "typescript" && /^test\/(tidy|limits\/|long\/api_changes\.ts)/.test(from)) return null;
-  if (specifier === "esbuild" && /^test\/long\/(consumers|package_contents)\.ts$/.test(from)) return null;
+  if (specifier === "esbuild" && /^test\/long\/(bundlers|package_contents)\.ts$/.test(from)) return null;
+  if (from === "test/tools/bundle.mjs") return null; // it has its own package.json
   if (["@grpc/grpc-js", "protobufjs"].includes(specifier) && from.startsWith("test/conformance/")) return null;
   if (specifier === "ws" && from === "test/protocols/etcd/json_socket.ts") return null;
   if (["playwright-core", "axe-core"].includes(specifier) && from.startsWith("test/browser/")) return null;
