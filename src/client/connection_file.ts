@@ -1,11 +1,11 @@
 /** The connection file: one context as a JSON object, with its certificates inline. It never contains a path. */
 import { serviceList } from "../api/endpoint_parsers.ts";
+import { connectionFormat as format, connectionJson } from "../lib/connection_text.ts";
 import { contextNameRule, isContextName } from "../lib/context_name.ts";
 import { ProaError } from "../lib/errors.ts";
 import { isRecord, readJsonText } from "../lib/json.ts";
 import { secretsInRejected } from "../lib/secrets.ts";
 import { isSpaceName } from "../lib/space_name.ts";
-import { decodeText } from "../lib/text_encoding.ts";
 import { InvalidValueError } from "../lib/value_parsers.ts";
 
 export interface Connection {
@@ -21,7 +21,6 @@ export interface Connection {
   readonly key?: string | undefined;
 }
 
-const format = "proa-connection";
 /** Readers ignore unknown fields, so the version changes only if that would be wrong. */
 const version = 1;
 /** A longer text with a slash is more likely damaged base64. Characters. */
@@ -40,7 +39,7 @@ export function parseConnection(text: string, action: string): Connection {
   const invalid = (reason: string, hint = "create the file with proa context export, and copy all of it"): ProaError =>
     new ProaError("USAGE", `Cannot ${action}: ${reason}`, { hint });
   if (text.trim() === "") throw invalid("it is empty");
-  const content = withoutBase64(text.trim());
+  const content = connectionJson(text);
   const json = readJsonText(content);
   // The parser's message may quote a part of the key.
   if (!json.ok || typeof json.value === "string") throw invalid(...syntaxErrorOf(content));
@@ -71,16 +70,6 @@ export function parseConnection(text: string, action: string): Connection {
   const { cert, key } = connection;
   if ((cert === undefined) !== (key === undefined)) throw invalid('it must have both "cert" and "key", or neither');
   return connection;
-}
-
-/** `text` itself, unless it is base64 of a text that begins like a JSON object. */
-function withoutBase64(text: string): string {
-  if (!/^[\w+/=\s-]+$/.test(text)) return text;
-  const bytes = Buffer.from(text.replace(/\s/g, ""), "base64");
-  const decoded = decodeText(bytes);
-  // A truncated text may end within a character.
-  const content = (decoded.ok ? decoded.text : bytes.toString()).trim();
-  return content.startsWith("{") ? content : text;
 }
 
 function syntaxErrorOf(text: string): readonly [reason: string, hint?: string] {

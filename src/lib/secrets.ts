@@ -10,8 +10,8 @@ export const secretMark = "[secret]";
 const patterns: readonly RegExp[] = [
   // A private key in PEM.
   /()-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----(?:(?:[^-]|-(?!----)){1,16384}-----END [A-Z ]{1,40}-----|(?:(?:\s|\\{1,4}[nr]){1,8}[\w+/=]+)+)/g,
-  // Base64 of a PEM file, of a private key in DER, or of a connection file. It may be wrapped.
-  /()(?:LS0tLS1CRUdJT|MIG[\w+/]AgE[AB]|MHcCAQEE|MC4CAQAw|MII[\w+/]{3}IBA[AD]|ewogICJmb3JtYXQi|eyJmb3JtYXQi)(?:[\w+/]{40,}(?:\r?\n|(?:\\{1,4}[nr]){1,2}))*[\w+/]*=*/g,
+  // Base64 of a PEM file, of a private key in DER, or of a connection file in any encoding. It may be wrapped.
+  /()(?:LS0tLS1CRUdJT|MIG[\w+/]AgE[AB]|MHcCAQEE|MC4CAQAw|MII[\w+/]{3}IBA[AD]|ewogICJmb3JtYXQi|eyJmb3JtYXQi|(?<![\w+/])(?:77u\/e[wy]|\/\/57A|ewo[gJ]|ew0K|eyAg)(?=[\w+/]{48}))(?:[\w+/]{40,}(?:\r?\n| |(?:\\{1,4}[nr]){1,2}))*[\w+/]*=*/g,
   // An age identity, a join token, a JWT and an access token. A parsed host name is in lower case.
   /()AGE-SECRET-KEY-[0-9A-Z-]{8,}/gi,
   /()proa1-[0-9a-f]{16}[0-9a-f-]*/g,

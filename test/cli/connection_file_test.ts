@@ -7,8 +7,9 @@ import { checkCertificates } from "../../cli/commands/context/connection_details
 import { connectionText, parseConnection } from "../../src/client/connection_file.ts";
 import { readContexts, type Variables } from "../../src/client/contexts.ts";
 import { optionsFromEnvironment } from "../../src/client/environment.ts";
+import { desertedEndpoint, ok, readyNode, withServers } from "../client/foreign_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { commandsWith } from "./in_process.ts";
+import { commandsWith, proa as inProcess } from "./in_process.ts";
 import { proa } from "./proa.ts";
 
 /** Its key belongs to no cluster. */
@@ -23,23 +24,58 @@ test("reads version 1, and writes the same text", () => {
 const base64 = (text: string, encoding: BufferEncoding = "utf8"): string =>
   Buffer.from(text, encoding).toString("base64");
 
+const windows = `\uFEFF${sample.replaceAll("\n", "\r\n")}`;
+const wrapped = base64(sample).replace(/.{76}/g, "$&\n");
+const storedForms = [
+  ` \t${sample}\n `,
+  windows,
+  JSON.stringify(JSON.parse(sample)),
+  sample.replaceAll("\n", " "),
+  sample.replaceAll("/", "\\/"),
+  base64(sample),
+  base64(sample).replaceAll("=", ""),
+  base64(windows),
+  base64(windows.slice(1)),
+  base64(windows, "utf16le"),
+  wrapped,
+  `\uFEFF${wrapped.replaceAll("\n", "\r\n")}\r\n`,
+  wrapped.replaceAll("\n", " "),
+];
+
 test("reads the forms in which people store a secret", () => {
-  const windows = `\uFEFF${sample.replaceAll("\n", "\r\n")}`;
-  const wrapped = base64(sample).replace(/.{76}/g, "$&\n");
-  for (const text of [
-    ` \t${sample}\n `,
-    windows,
-    JSON.stringify(JSON.parse(sample)),
-    sample.replaceAll("\n", " "),
-    base64(sample),
-    base64(sample).replaceAll("=", ""),
-    base64(windows),
-    base64(windows, "utf16le"),
-    wrapped,
-    `\uFEFF${wrapped.replaceAll("\n", "\r\n")}\r\n`,
-    wrapped.replaceAll("\n", " "),
-  ])
-    expect(parseConnection(text, "import file")).toEqual(connection);
+  for (const text of storedForms) expect(parseConnection(text, "import file")).toEqual(connection);
+});
+
+test("every command that reads a connection file accepts each form, in UTF-8 and UTF-16", () =>
+  inTempDirectory(async (HOME) => {
+    const revoked: unknown[] = [];
+    const node = readyNode(({ body }) => {
+      if (body.length > 0) revoked.push(JSON.parse(Buffer.from(body).toString()).certificate);
+      return ok({ serial: "01", name: "ada", node: null });
+    });
+    await withServers([node], async ({ endpoint }) => {
+      const run = commandsWith({ cwd: HOME, env: { HOME, PROA_ENDPOINTS: endpoint } });
+      const outputsFor = async (content: string | Uint8Array): Promise<unknown> => {
+        writeFileSync(join(HOME, "secret"), content);
+        const lines = ["cert revoke secret --yes", "cert show secret", "context import secret --replace"];
+        return [await Promise.all(lines.map((line) => run(`proa ${line}`))), revoked.splice(0)];
+      };
+      const expected = await outputsFor(sample);
+      expect(expected[1]).toEqual([connection.cert]);
+      for (const content of [...storedForms, Buffer.from(windows, "utf16le"), Buffer.from(wrapped, "utf16le")])
+        expect(await outputsFor(content)).toEqual(expected);
+    });
+  }));
+
+test("an error does not repeat a connection file that was passed in place of its path", async () => {
+  const env = { PROA_ENDPOINTS: await desertedEndpoint() };
+  for (const text of storedForms)
+    for (const command of ["cert revoke", "cert show", "context import"]) {
+      const { stderr } = await inProcess([...command.split(" "), text], { env });
+      expect(stderr).toContain("[secret]");
+      const end = text.replace(/\s/g, "").slice(-120, -60);
+      expect(stderr.replace(/\s|\\[rn]/g, "")).not.toContain(end);
+    }
 });
 
 test("reports a truncated file at every length, and quotes none of it", () => {

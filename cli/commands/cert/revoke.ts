@@ -12,11 +12,13 @@ import { table } from "../../output/table.ts";
 import type { RequestOf } from "../index.ts";
 import { remainingAccessHints } from "../../../src/api/remaining_access.ts";
 import type { Json } from "../../../src/api/types.ts";
+import { connectionJson } from "../../../src/lib/connection_text.ts";
 import { proa, ProaError, asProaError, nullIfFailed } from "../../../src/lib/errors.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
 import { formatInstant } from "../../../src/lib/moment.ts";
 import { readFileOrPipe, readOnce } from "../../../src/lib/pipes.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
+import { decodeText } from "../../../src/lib/text_encoding.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import { readPemFile, splitPem, tlsError } from "../../../src/net/tls/pem.ts";
 import { normalSerial, parseSerial, type TypedSerial } from "../../../src/net/tls/serial_number.ts";
@@ -87,7 +89,8 @@ async function targetOf(argument: string, context: Context): Promise<Target> {
 
 /** Reads PEM, DER, or a connection file of `proa context export`. Returns the client's certificate, and then its chain. */
 function certificateIn(path: string): string {
-  const text = orNull(() => readOnce(path, () => readFileOrPipe(path)))?.toString() ?? "";
+  const decoded = decodeText(orNull(() => readOnce(path, () => readFileOrPipe(path))) ?? new Uint8Array());
+  const text = decoded.ok ? connectionJson(decoded.text) : "";
   const json = readJsonText(text);
   const exported = json.ok && isRecord(json.value) ? String(json.value["cert"]) : null;
   const certificates = exported === null ? readPemFile(path).certificates : splitPem(exported);

@@ -1,8 +1,10 @@
 /**
  * Normalizes certificates and private keys to plain PEM. Accepts a byte-order mark, CRLF, indentation, text around the
- * blocks, UTF-16, Base64-encoded PEM, and DER. The blocks are not parsed; see inspect.ts.
+ * blocks, UTF-16, Base64-encoded PEM, DER, and a connection file. The blocks are not parsed; see inspect.ts.
  */
 import { statSync } from "node:fs";
+import { connectionFormat, connectionJson } from "../../lib/connection_text.ts";
+import { fieldsIn } from "../../lib/json.ts";
 import { ProaError, type ErrorDetail } from "../../lib/errors.ts";
 import { secretInPath, secretsIn } from "../../lib/secrets.ts";
 import { forShell, quoteWord } from "../../lib/shell_quote.ts";
@@ -78,9 +80,7 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
   if (derLabel !== null) return [{ label: derLabel, base64: Buffer.from(bytes).toString("base64") }];
   const decoded = decodeText(bytes);
   if (!decoded.ok) throw tlsError(`Cannot use ${path}: ${decoded.reason}`, { hint: hintFor("", path) });
-  const text = decoded.text.trimStart().startsWith("LS0tLS1CRUdJT") // "-----BEGIN" in Base64, as in a Kubernetes secret
-    ? decodeBase64(decoded.text)
-    : decoded.text;
+  const text = pemTextOf(decoded.text);
   const found = text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([^]*?)-----END \1-----/g);
   const blocks = [...found].map(([, label = "", content = ""]) => blockOf(label, content));
   const isTruncated = blocks.length === 0 && text.includes("-----BEGIN ");
@@ -89,6 +89,17 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
       hint: "copy all of it, with the line that begins with -----END",
     });
   return blocks;
+}
+
+function pemTextOf(stored: string): string {
+  // "-----BEGIN" in Base64, as in a Kubernetes secret.
+  if (stored.trimStart().startsWith("LS0tLS1CRUdJT")) return decodeBase64(stored);
+  const text = connectionJson(stored);
+  const fields = text.startsWith("{") ? fieldsIn(text) : {};
+  if (fields["format"] !== connectionFormat) return text;
+  return Object.values(fields)
+    .filter((value) => typeof value === "string")
+    .join("\n");
 }
 
 /** A decoder stops at the first padding, which would drop the later parts of concatenated files. */

@@ -1,0 +1,16 @@
+/** Decodes the forms in which a connection file is stored. Every reader of such a file uses this decoder. */
+import { decodeText } from "./text_encoding.ts";
+
+/** The value of the field `format`. */
+export const connectionFormat = "proa-connection";
+
+/** `stored` without surrounding blanks, and decoded if it is base64 of a text that begins like a JSON object. */
+export function connectionJson(stored: string): string {
+  const text = stored.trim();
+  if (!/^[\w+/=\s-]+$/.test(text)) return text;
+  const bytes = Buffer.from(text.replace(/\s/g, ""), "base64");
+  const decoded = decodeText(bytes);
+  // A truncated text may end within a character.
+  const content = (decoded.ok ? decoded.text : bytes.toString()).trim();
+  return content.startsWith("{") ? content : text;
+}
