@@ -1,4 +1,5 @@
 /** The credentials of a connection. Each client is given its own; the process has none. */
+import { isRecord } from "../lib/json.ts";
 import { wrongType } from "./arguments.ts";
 import { invalidCall } from "./outcomes.ts";
 import type { Security } from "./security.ts";
@@ -13,16 +14,23 @@ export interface Authentication {
   readonly authorization: string | null;
 }
 
-/** The value of the `Authorization` header. */
+/**
+ * The value of the `Authorization` header. Blanks around a token are ignored, such as the last line feed of its file.
+ * Throws INVALID_REQUEST, which quotes nothing, for credentials that a header cannot hold.
+ */
 export function authorizationOf(credentials: Credentials): string {
-  const given: Readonly<Record<string, unknown>> = credentials;
+  const given: unknown = credentials;
+  if (!isRecord(given)) throw wrongType("credentials", "an object", given);
   for (const name of "token" in given ? ["token"] : ["user", "password"])
     if (typeof given[name] !== "string") throw wrongType(`credentials.${name}`, "a string", given[name]);
-  if ("token" in credentials && /[\0\r\n]/.test(credentials.token.trimEnd()))
-    throw invalidCall("Cannot use the token: it has a line break or a NUL character");
-  if ("token" in credentials) return `Bearer ${credentials.token}`;
+  if ("token" in credentials) return `Bearer ${checkedToken(credentials.token.trim())}`;
   const bytes = new TextEncoder().encode(`${credentials.user}:${credentials.password}`);
   return `Basic ${btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""))}`;
+}
+
+function checkedToken(token: string): string {
+  if (!/[^\t\x20-\x7e\x80-\xff]/.test(token)) return token;
+  throw invalidCall("Cannot use the token: it has a line break, a control character or a character outside Latin-1");
 }
 
 /** The `Authorization` header, or no header for null. */

@@ -17,7 +17,8 @@ export class NodeWebSocket {
   private closed = false;
 
   constructor(url: string, options: ConnectionOptions & { readonly headers?: Readonly<Record<string, string>> } = {}) {
-    void this.open(url, options);
+    // The caller cannot catch this failure, and an unhandled rejection would end the program.
+    this.open(url, options).catch(() => this.onclose?.({ reason: "" }));
   }
 
   get readyState(): number {

@@ -5,7 +5,6 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { type AttemptCause, CorruptError, ProaError } from "../../lib/errors.ts";
-import { errorCode } from "../../lib/system_errors.ts";
 import { authorizationHeaders } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import {
@@ -192,25 +191,24 @@ export class RpcConnection {
       const material = security.materialFor(endpoint);
       if (!(material instanceof Promise)) return this.open(material);
       this.isResolvingTls = true;
-      material.then(
-        (tls) => {
+      material
+        .then((tls) => {
           this.isResolvingTls = false;
           if (this.calls.size > 0) this.open(tls);
-        },
-        (error: unknown) => this.failPending(error),
-      );
+        })
+        .catch((error: unknown) => this.failPending(error));
     } catch (error) {
       this.failPending(error);
     }
   }
 
-  /** Fails the waiting requests because the certificate files are unreadable or corrupt. */
+  /**
+   * Fails the waiting requests because the certificate files are unusable, or because the runtime has rejected the options
+   * of the socket. The runtime's message may quote a header, so the diagnosis over HTTP names the cause instead.
+   */
   private failPending(error: unknown): void {
     this.isResolvingTls = false;
-    // Node.js parses the certificates before it opens a socket. As on other runtimes, the diagnosis then finds the cause.
-    if (errorCode(error)?.startsWith("ERR_OSSL_") === true) return this.disconnect(closeFailure({ reason: "" }, false));
-    if (!(error instanceof ProaError)) throw error;
-    this.disconnect(failureOfError(error));
+    this.disconnect(error instanceof ProaError ? failureOfError(error) : closeFailure({ reason: "" }, false));
   }
 
   private open(tls: ClientMaterial | null): void {
