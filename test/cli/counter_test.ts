@@ -37,6 +37,7 @@ test("a counter keeps its lease, and a non-integer value is left unchanged", () 
       ["9223372036854775807", "9223372036854775808 has more than 64 bits"],
       ["5\n", 'its value is not an integer: "5\\x0a"'],
       ["", 'its value is not an integer: ""'],
+      ["hunter2", "its value is not an integer"],
       ["007", 'its value is not an integer: "007"'],
     ] as const) {
       await client.put("t", value);

@@ -135,7 +135,7 @@ test("an error of the library has no misplaced secret in its message, stack, cau
   }));
 
 test("an error that quotes a value hides its password, and keeps the key", () =>
-  withSingleNode(async ({ client, endpoint }) => {
+  withSingleNode(async ({ client }) => {
     const name = "db://a:b@c/";
     const url = `db://ada:${password}${"x".repeat(70)}@host/`; // the @ is beyond the quoted part
     await client.put(name, url);
@@ -143,7 +143,6 @@ test("an error that quotes a value hides its password, and keeps the key", () =>
     const texts = [
       await client.waitFor({ key: name, value: `${url}2` }, { timeoutMs: 200 }).catch(inspect),
       await jsonCodec(schema).encode(Buffer.from(name), url).catch(inspect),
-      (await proa(["kv", "incr", name, "-e", endpoint, "--timeout", "30s"])).stderr,
     ];
     expect(texts.filter((text) => leaks(text) || !text.includes(name) || !text.includes("[secret]"))).toEqual([]);
   }));

@@ -30,7 +30,7 @@ test("waitFor names the last state at its timeout, and obeys its signal and clos
     expect(await client.waitFor({ key: "k", value: "new" }, { timeoutMs: 60_000 }).catch(asProaError)).toMatchObject({
       code: "WAIT_TIMEOUT",
       message: 'Timed out waiting for the key "k" to have the value "new"',
-      tried: [`at revision ${revision}, the value was "old"`],
+      tried: [`at revision ${revision}, the key had another value`],
     });
     const abort = new AbortController();
     const [aborted, closed] = [abort.signal, undefined].map((signal) =>

@@ -17,7 +17,6 @@ import { counterValue } from "../../../src/client/keys/update.ts";
 import { conflictPauseMs } from "../../../src/client/retry.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
 import type { Json } from "../../../src/api/types.ts";
-import { bytesWithoutCredentials } from "../../../src/lib/secrets.ts";
 
 /** The state of the key. `modRevision` is 0 if the key does not exist. */
 interface Counter {
@@ -74,13 +73,19 @@ function sum(key: Uint8Array, counter: Counter, by: bigint): string | ProaError 
   const isNumber = number !== null;
   const next = isNumber ? number + by : 0n;
   if (isNumber && BigInt.asIntN(64, next) === next) return String(next);
-  const value = bytesWithoutCredentials(counter.value);
-  const shown = escapeBytes(value.subarray(0, 40)) + (value.length > 40 ? "…" : "");
-  const reason = isNumber ? `${String(next)} has more than 64 bits` : `its value is not an integer: "${shown}"`;
+  const reason = isNumber
+    ? `${String(next)} has more than 64 bits`
+    : `its value is not an integer${quoted(counter.value)}`;
   return new ProaError("PRECONDITION_FAILED", `Cannot add to ${displayKey(key)}: ${reason}`, {
     hint: ["write a number first, without spaces or a newline: ", kvCommand("put", typedKey(key), [], ["0"])],
     revision: counter.modRevision,
   });
+}
+
+/** Quotes only a value that looks like a number, to show what is wrong with it. Any other value may be a secret. */
+function quoted(value: Uint8Array): string {
+  const isNumeric = value.length <= 40 && /^[\d\s.,+-]*$/.test(new TextDecoder().decode(value));
+  return isNumeric ? `: "${escapeBytes(value)}"` : "";
 }
 
 /**

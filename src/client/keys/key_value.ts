@@ -61,7 +61,12 @@ export class KeyValue implements KeyStamps {
 
   /** Parses the value as JSON. Throws a `SyntaxError` if it is invalid. */
   json(): unknown {
-    return JSON.parse(this.text);
+    const { text } = this;
+    try {
+      return JSON.parse(text);
+    } catch {
+      throw new SyntaxError("Cannot read the value as JSON: its syntax is invalid"); // the parser's message quotes the value
+    }
   }
 }
 

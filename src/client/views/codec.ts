@@ -56,7 +56,7 @@ export const textCodec: Codec<string, string> = {
 export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefined): Codec<Output, Input> {
   if (schema !== undefined && !("~standard" in Object(schema))) throw wrongType("schema", "a Standard Schema", schema);
   const parse = async (key: Uint8Array, text: string): Promise<Output> => {
-    const value = convert(key, (): unknown => JSON.parse(text));
+    const value = parsedJson(key, text);
     if (schema === undefined) return value as Output;
     const result = await schema["~standard"].validate(value);
     if (result.issues === undefined) return result.value;
@@ -85,6 +85,14 @@ function rejectLossy(name: string, value: unknown): unknown {
   if (isLossy || ArrayBuffer.isView(value))
     throw new TypeError(`${where}JSON cannot hold a value of type ${typeName(value)}`);
   return value;
+}
+
+function parsedJson(key: Uint8Array, text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new ValidationError(key, "it is not valid JSON"); // the parser's message quotes the value
+  }
 }
 
 function convert<T>(key: Uint8Array, conversion: () => T): T {

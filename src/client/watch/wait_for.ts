@@ -84,7 +84,7 @@ export async function waitFor(
           const value =
             item === null
               ? "the key did not exist"
-              : `the value was "${displayKey(bytesWithoutCredentials(item.value))}"`;
+              : `the key ${condition.gone === true ? "existed" : "had another value"}`;
           seen = `at revision ${step.revision}, ${key === undefined ? `the count was ${count}` : value}`;
         }
       } catch (error) {
