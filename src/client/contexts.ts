@@ -176,10 +176,16 @@ export function readContexts(env: Variables): Contexts {
   if (!isRecord(contexts)) throw invalid('"contexts" must be an object');
   if (current !== null && typeof current !== "string") throw invalid('"current" must be a name or null');
   const entries = Object.entries(contexts).map(([name, saved]) => {
-    if (isSavedContext(saved)) return [name, saved] as const;
+    if (isSavedContext(saved)) return [name, withSeparatePassword(saved)] as const;
     throw invalid(`${name} needs a list of endpoints, and may have the strings ${textFields.join(", ")}`);
   });
   return { current, contexts: new Map(entries) };
+}
+
+/** An edited file may have `name:password` as its user, as `--user` does. A user is printed, and a password is not. */
+function withSeparatePassword(saved: SavedContext): SavedContext {
+  const { user, password } = givenCredentials(saved.user, {});
+  return password === undefined || saved.password !== undefined ? saved : { ...saved, user, password };
 }
 
 function isSavedContext(value: unknown): value is SavedContext {

@@ -45,6 +45,8 @@ test("a contexts file of version 1 is read, and a malformed one is an error", ()
     };
     const sample = '\uFEFF{"version":1,"current":"a",\r\n"contexts":{"a":{"endpoints":["a:1"],"space":"s"}}}';
     expect([...read(sample).contexts]).toEqual([["a", { endpoints: ["a:1"], space: "s" }]]);
+    const { contexts } = read(sample.replace('"space":"s"', '"user":"ada:pass:word"'));
+    expect(contexts.get("a")).toEqual({ endpoints: ["a:1"], user: "ada", password: "pass:word" });
     for (const text of ["{", sample.replace("space", "spaec"), sample.replace(":1,", ":2,")])
       expect(() => read(text)).toThrow("Cannot read the contexts");
   }));
