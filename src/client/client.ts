@@ -86,6 +86,7 @@ import { pageSize } from "../lib/simulation.ts";
 import { TimeBudget } from "../lib/time_budget.ts";
 import { throwIfAborted } from "../lib/sleep.ts";
 import { pagesOf } from "../lib/pages.ts";
+import { hideFields } from "../lib/hidden_fields.ts";
 
 /** The number of keys in the pages of a long read. A page is decoded in one step, which takes a few milliseconds. */
 const pageKeysMax = 4000;
@@ -155,6 +156,7 @@ export class Client {
     });
     this.updater = new Updater(this, platform, this.timeoutMs, this.closing.signal, this.router);
     this.root = new View({ store: this, updater: this.updater, clock, closing: this.closing.signal }, "", textCodec);
+    hideFields(this, ["lease", "admin"]);
   }
 
   /** Writes a value. Resolves once a majority has it on disk and it is applied. */

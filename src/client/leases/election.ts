@@ -6,6 +6,7 @@ import { bytesOf, type KeyValue } from "../keys/key_value.ts";
 import { mirror } from "../watch/mirror.ts";
 import { stoppable, withDeferredError } from "../watch/stoppable.ts";
 import { lockKeyPrefix, type Lock, type LockOptions } from "./lock.ts";
+import { hideFields } from "../../lib/hidden_fields.ts";
 
 /** The leader of an {@link Election}. */
 export interface Leader {
@@ -26,6 +27,7 @@ export class Election {
     readonly name: string,
   ) {
     this.prefix = lockKeyPrefix(name);
+    hideFields<Election>(this, ["name"]);
   }
 
   /** Resolves when this client is the leader. Releasing the lock resigns; its `lost` signal reports lost leadership. */

@@ -14,6 +14,7 @@ import {
 import { ignoreOutage, type LeaseSession, type LeaseSessions } from "./session.ts";
 import { checkFields, isCondition, shapes } from "../arguments.ts";
 import { onAbort } from "../../lib/signals.ts";
+import { hideFields } from "../../lib/hidden_fields.ts";
 
 /** The options of a new lease. */
 export interface GrantOptions extends CallOptions {
@@ -57,7 +58,9 @@ export interface KeepAliveCallOptions extends CallOptions {
 
 /** The methods of {@link Client.lease}. */
 export class ClientLeases {
-  constructor(private readonly sessions: LeaseSessions) {}
+  constructor(private readonly sessions: LeaseSessions) {
+    hideFields(this);
+  }
 
   /** Grants a lease. Attach keys with the `lease` option of {@link Client.put}. */
   async grant(options: GrantOptions): Promise<GrantedLease> {
@@ -139,6 +142,7 @@ export class KeptLease {
   constructor(private readonly session: LeaseSession) {
     this.id = session.lease.id;
     this.ttlMs = session.lease.ttlMs;
+    hideFields<KeptLease>(this, ["id", "ttlMs"]);
   }
 
   /**

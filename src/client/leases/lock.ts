@@ -18,6 +18,7 @@ import {
 import { HistoryPin, isOtherHistory } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 import { ProaError } from "../../lib/errors.ts";
+import { hideFields } from "../../lib/hidden_fields.ts";
 
 /** The options of `lock` and `tryLock`. */
 export interface LockOptions {
@@ -56,6 +57,7 @@ export class Lock {
     this.key = key;
     this.token = token;
     this.session = session;
+    hideFields<Lock>(this, ["name", "key", "token"]);
   }
 
   /**

@@ -14,6 +14,7 @@ import {
   ttlMsDefault,
 } from "./session.ts";
 import { WaitLimit } from "./wait_limit.ts";
+import { hideFields } from "../../lib/hidden_fields.ts";
 
 /** The options of `register`. `timeoutMs` and `signal` apply to the call, and do not end the registration. */
 export interface RegisterOptions extends CallOptions {
@@ -70,6 +71,7 @@ export class Registration {
     private readonly sessions: LeaseSessions,
   ) {
     this.writer = session;
+    hideFields(this);
     void this.maintain();
   }
 

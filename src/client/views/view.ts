@@ -19,6 +19,7 @@ import { jsonCodec, ValidationError, type Codec, type Schema } from "./codec.ts"
 import { utf8Text } from "../../lib/key_text.ts";
 import { throwIfAborted, unlessAborted } from "../../lib/sleep.ts";
 import { TimeBudget } from "../../lib/time_budget.ts";
+import { hideFields } from "../../lib/hidden_fields.ts";
 
 /** A key relative to the prefix of its view, with its decoded value. */
 export interface Entry<T> extends KeyStamps {
@@ -64,7 +65,9 @@ export class View<Output, Input = Output> {
     },
     private readonly base: string,
     private readonly codec: Codec<Output, Input>,
-  ) {}
+  ) {
+    hideFields(this);
+  }
 
   /** A view of the keys under a longer prefix. */
   prefix(prefix: string): View<Output, Input> {

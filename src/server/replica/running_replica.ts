@@ -15,6 +15,7 @@ import type { ReplicaStatus } from "../../driver/mod.ts";
 import type { ReplicaAdmin } from "./admin.ts";
 import type { AdminOptions, Members, Replica } from "./types.ts";
 import type { StateAccess } from "./state_access.ts";
+import { hideFields } from "../../lib/hidden_fields.ts";
 
 /** How long a stopping replica waits for its pending requests. */
 const drainMs = 1000;
@@ -38,6 +39,7 @@ export class RunningReplica implements Replica {
   ) {
     this.id = node.id;
     this.announced = node.leadership;
+    hideFields<RunningReplica>(this, ["id", "service", "closed"]);
   }
 
   get leadership(): Leadership {
