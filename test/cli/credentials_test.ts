@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { readNodeFile, writeNodeFile } from "../../src/host/node_file.ts";
-import { startNode } from "../../src/mod.ts";
+import { type NodeHandle, startNode } from "../../src/mod.ts";
 import { readIdentity } from "../../src/storage/mod.ts";
 import { desertedEndpoint, foreignNode, type Reaction, refusal, withServers } from "../client/foreign_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -18,6 +18,8 @@ interface Site {
   readonly local: string;
   /** A stub that the data directory does not list. */
   readonly remote: string;
+  /** The node in `data`. */
+  readonly node: NodeHandle;
   /** Makes `remote` a node of the cluster in `data`. */
   joinRemote(): void;
   /** The distinct `Authorization` headers that `local` has received since the last call. */
@@ -40,11 +42,12 @@ async function withSite(body: (site: Site) => Promise<void>): Promise<void> {
     inTempDirectory(async (HOME) => {
       const data = join(HOME, "data");
       const [first, second, third] = [await desertedEndpoint(), await desertedEndpoint(), await desertedEndpoint()];
-      await using _node = await startNode({ data, id: 1, servers: `1,${first},${second};2,${third},${local}` });
+      await using node = await startNode({ data, id: 1, servers: `1,${first},${second};2,${third},${local}` });
       writeNodeFile(data, { ...readNodeFile(data), localService: local });
       localCluster = readIdentity(data).clusterId;
       await body({
         HOME,
+        node,
         local,
         remote,
         run: commandsWith({ cwd: HOME, env: { HOME } }),
@@ -91,6 +94,14 @@ test("the nodes of a data directory get the credentials of flags, of variables, 
     await expectSent("PROA_CONTEXT=local proa", basic("eve:own"));
     joinRemote();
     await expectSent("proa", basic("ada:secret"));
+  }));
+
+test("a repair uses a context that names only the stopped node", () =>
+  withSite(async ({ run, node, received }) => {
+    await run(`PROA_PASSWORD=own proa context add own -e ${node.service} --user eve`);
+    await node.stop();
+    await run("proa node repair --data data --yes");
+    expect(received()).toEqual([basic("eve:own")]);
   }));
 
 test("a shell does not send the password of the current context to the endpoints of a line", () =>

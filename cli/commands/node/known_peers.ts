@@ -24,14 +24,21 @@ import type { Context } from "../../context.ts";
 
 export type Addresses = Partial<Pick<NodeSettingValues, "servers" | "join">>;
 
-/** Where the members other than node `id` serve requests. Only for a process that runs no node. */
-export function knownPeers(directory: string, id: number, context: Context): readonly string[] {
+/** Where node `id` and the other members serve requests. Only for a process that runs no node. */
+export function knownAddresses(
+  directory: string,
+  id: number,
+  context: Context,
+): Record<"own" | "peers", readonly string[]> {
   const servers = [...storedServers(directory, context), ...serversInFiles(directory)];
   // A member of `proa etcd` may have only its peer port.
   const port = isEtcdMemberDirectory(directory) ? "replicate" : "service";
-  const own = [readNodeFile(directory)?.[port], ...servers.flatMap((server) => (server.id === id ? server[port] : []))];
+  const own = [
+    readNodeFile(directory)?.[port] ?? [],
+    ...servers.map((server) => (server.id === id ? server[port] : [])),
+  ].flat();
   const all = [...peersInFiles(directory, context), ...servers.map((server) => server[port])];
-  return [...new Set(all)].filter((address) => !own.includes(address));
+  return { own, peers: [...new Set(all)].filter((address) => !own.includes(address)) };
 }
 
 /** The cluster of the node in `directory`, including that node. Does not read its log, which may be in use. */

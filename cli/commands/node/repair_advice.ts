@@ -6,7 +6,7 @@ import { identityForRepair, restorableFiles } from "../../../src/recovery/local_
 import { directoryInUse, encodeIdentity, identityFile, incompleteMarks, isDamage } from "../../../src/storage/mod.ts";
 import type { Context } from "../../context.ts";
 import { repairHint } from "./corrupt_data.ts";
-import { type Addresses, knownPeers, peersIn } from "./known_peers.ts";
+import { type Addresses, knownAddresses, peersIn } from "./known_peers.ts";
 
 /**
  * Keeps the error as it is if a repair cannot help, or if no other member is known. `given` has the addresses in the flags of
@@ -26,7 +26,7 @@ export function withRepairAdvice(error: unknown, data: string, context: Context,
   if (files !== "") return error.with({ hint: [`put back the lost or corrupt ${files} with this command: `, command] });
   if (!isDamage(error)) return error;
 
-  const isKnown = knownPeers(directory, identity.nodeId, context).length > 0;
+  const isKnown = knownAddresses(directory, identity.nodeId, context).peers.length > 0;
   const endpoints = isKnown ? [] : peersIn(given, identity.nodeId);
   if (!isKnown && endpoints.length === 0 && !existsSync(join(directory, incompleteMarks.repair))) return error;
   // A corrupt format number looks like that of a newer version, and a corrupt owner like another node's file.

@@ -18,7 +18,7 @@ import { isExplicit, selectsCluster, withoutContext } from "../../client/other_c
 import { surveyDirectly } from "../../client/survey.ts";
 import type { nodeDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
-import { knownPeers, peersIn, recordedCluster } from "./known_peers.ts";
+import { knownAddresses, peersIn, recordedCluster } from "./known_peers.ts";
 
 type Settings = Awaited<ReturnType<typeof nodeDirectoryOf>>;
 
@@ -54,7 +54,8 @@ async function routesOf(settings: Settings, { nodeId, clusterId }: Identity, con
   const { data } = settings;
   const isChosen = !hasContext(globals) || globals.isContextTyped === true;
   const chosen = isChosen ? explicitEndpoints(context) : null;
-  const known = [...new Set([...peersIn(settings, nodeId), ...knownPeers(data, nodeId, context)])];
+  const recorded = knownAddresses(data, nodeId, context);
+  const known = [...new Set([...peersIn(settings, nodeId), ...recorded.peers])];
   const { security, isRoot } = await ownCredentials(settings, context);
   const explicit = (await withoutContext(context)).authentication;
   const own = { security, authorization: explicit.authorization };
@@ -67,7 +68,7 @@ async function routesOf(settings: Settings, { nodeId, clusterId }: Identity, con
   const routesTo = (endpoints: readonly string[], candidates: readonly Authentication[]): Route[] =>
     endpoints.length === 0 ? [] : candidates.map((authentication) => ({ endpoints, authentication }));
   if (chosen !== null) return routesTo(chosen, candidatesWith(selected));
-  const addresses = [...known, ...recordedCluster(data, context).addresses];
+  const addresses = [...known, ...recorded.own, ...recordedCluster(data, context).addresses];
   const isSame = isExplicit(context) || (await selectsCluster({ clusterId, addresses }, context));
   return [
     ...routesTo(known, [...new Set([...(isSame ? candidatesWith(selected) : []), ...candidatesWith(explicit)])]),
