@@ -9,7 +9,7 @@ import { errorReport, isNegativeAnswer } from "./output/error_report.ts";
 import { traitsOf } from "./parser/command.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { usageError } from "./parser/usage_error.ts";
-import { err, out, warn, warnings } from "./output/output.ts";
+import { err, out, stdoutReader, warn, warnings } from "./output/output.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
 import { securityOf } from "./client/security.ts";
 import { exitOnStopSignals, handleByDefault } from "./process/stop_signals.ts";
@@ -79,6 +79,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       const { command, input, globals } = invocation;
       const isServer = command.timeLimit === "served";
       const traits = traitsOf(command, input);
+      if (traits.endsWithReader) stdoutReader.onClosed = () => process.exit(0);
       if (command.inSpace !== true && globals.space !== undefined) {
         const name = `${command.path.join(" ")} with --space`;
         throw usageError(

@@ -22,10 +22,16 @@ export const outputQueues: Record<"stdout" | "stderr", Pick<LineQueue, "write"> 
   stderr: null,
 };
 
-/** Writes data to stdout, all of it. Ends the process with 0 when the reader has closed the pipe; throws LOCAL_RESOURCE. */
+/**
+ * `onClosed` is called when a write finds that the reader of stdout has closed the pipe. By default the command continues
+ * without output, so that it completes its writes and its exit status is still its verdict.
+ */
+export const stdoutReader = { onClosed: (): void => undefined };
+
+/** Writes data to stdout, all of it, unless the reader has closed the pipe. Throws LOCAL_RESOURCE. */
 export function out(data: string | Uint8Array): void {
   if (outputQueues.stdout !== null && typeof data === "string") outputQueues.stdout.write(data);
-  else if (!writeOut(bytesOf(data))) process.exit(0);
+  else if (!writeOut(bytesOf(data))) stdoutReader.onClosed();
 }
 
 /** False when the reader has closed the pipe. */

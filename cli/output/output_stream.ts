@@ -37,7 +37,10 @@ export class OutputStream {
     return new OutputStream(givenPath, await openForWriting(givenPath, deadline), true).rejectTerminal(isText);
   }
 
-  /** Writes all of `bytes`. Ends the process with 0 when the reader has closed the pipe. */
+  /**
+   * Writes all of `bytes`. If the reader of stdout has closed the pipe, ends the process with 0, because the pipeline has the
+   * status of that reader. A shell reports no status for the reader of another pipe, so its loss throws LOCAL_RESOURCE.
+   */
   append(bytes: Uint8Array): void {
     let hasReader: boolean;
     try {
@@ -45,7 +48,11 @@ export class OutputStream {
     } catch (error) {
       throw writeError(error, this.givenPath);
     }
-    if (!hasReader) process.exit(0);
+    if (hasReader) return;
+    if (this.descriptor === stdout) process.exit(0);
+    throw new ProaError("LOCAL_RESOURCE", `Cannot write ${this.givenPath}: its reader has closed the pipe`, {
+      hint: "the reader has received only a part of the output; check why it ended",
+    });
   }
 
   close(): void {

@@ -1,5 +1,5 @@
 /** The output of commands that must not wait for a reader: nodes, and the commands that renew a lease. */
-import { err, jsonLine, outputError, outputQueues, warnings } from "./output.ts";
+import { err, jsonLine, outputError, outputQueues, stdoutReader, warnings } from "./output.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
 import { LineQueue, lostLineCounts } from "../../src/runtime/line_queue.ts";
 import { nonBlockingWriter, tryWrite, type TryWrite } from "../../src/runtime/non_blocking.ts";
@@ -26,8 +26,8 @@ export function queueOutput(): void {
   outputQueues.stdout = {
     write(text) {
       stdout.write(text);
-      if (errorCode(failure) === "EPIPE") process.exit(0);
-      if (failure !== null) throw outputError(failure);
+      if (errorCode(failure) === "EPIPE") stdoutReader.onClosed();
+      else if (failure !== null) throw outputError(failure);
     },
   };
 }

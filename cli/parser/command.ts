@@ -54,6 +54,11 @@ export interface Command<
   readonly runsLong?: Trait;
   /** Whether the command serves requests or renews a lease, and so must not wait for the readers of its output. */
   readonly queuesOutput?: Trait;
+  /**
+   * Whether the command is a listing or a watch, which ends with 0 as soon as the reader of stdout closes the pipe. A command
+   * that has a verdict or more to write after its first output must not set it.
+   */
+  readonly endsWithReader?: Trait;
   /** Whether a missing context is no error, because the node for which the command waits may still save it. */
   readonly waitsForContext?: true;
   /** The errors that answer a question or a condition with no. `--quiet` reports them only by the exit status. */
@@ -148,6 +153,7 @@ export function traitsOf(declared: Command, input?: Input<ArgumentSpecs, OptionS
     connects,
     asksPassword: holds(declared.asksPassword ?? connects),
     queuesOutput: holds(declared.queuesOutput ?? false),
+    endsWithReader: holds(declared.endsWithReader ?? false),
     runsLong: holds(declared.runsLong ?? declared.timeLimit === "step"),
   };
 }

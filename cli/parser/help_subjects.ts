@@ -14,7 +14,11 @@ export interface ExitStatus {
 }
 
 export const exitStatuses: readonly ExitStatus[] = [
-  { status: "0", meaning: "Done, or the condition is true; also if the reader closed the pipe", action: "Continue" },
+  {
+    status: "0",
+    meaning: "Done, or the condition is true; also if the reader of a listing or a watch closed the pipe",
+    action: "Continue",
+  },
   { status: "1", meaning: "Internal error", action: "Report a bug" },
   {
     status: "2",

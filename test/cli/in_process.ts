@@ -13,7 +13,7 @@ import process from "node:process";
 import { choices } from "../../cli/client/client.ts";
 import { splitLine } from "../../cli/input/shell_words.ts";
 import { main } from "../../cli/main.ts";
-import { outputQueues, warnings } from "../../cli/output/output.ts";
+import { outputQueues, stdoutReader, warnings } from "../../cli/output/output.ts";
 import { onLostAccess, warnOfLostAccess } from "../../src/lib/acl.ts";
 import { onAmbiguousUnit } from "../../src/lib/value_parsers.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
@@ -103,6 +103,7 @@ async function statusOf(args: readonly string[], { env, cwd = process.cwd() }: R
       for (const added of process.listeners(event)) if (!listeners[at].includes(added)) process.off(event, added);
     Object.assign(warnings, { printed: new Set(), asJson: () => false });
     Object.assign(outputQueues, { stdout: null, stderr: null });
+    stdoutReader.onClosed = () => undefined;
     choices.clear(); // a later cluster may get the same ports
     onLostAccess(ownListener);
     onAmbiguousUnit(() => undefined);

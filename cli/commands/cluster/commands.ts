@@ -5,6 +5,7 @@ import { settingRows, settingText } from "../../../src/lib/cluster_settings.ts";
 
 const status = command({
   path: ["cluster", "status"],
+  endsWithReader: ({ watch }) => watch !== undefined,
   runsLong: ({ watch }) => watch !== undefined,
   inSpace: true,
   summary: "Show every node, and whether the cluster is healthy",
@@ -30,6 +31,7 @@ const status = command({
 
 const events = command({
   path: ["cluster", "events"],
+  endsWithReader: true,
   runsLong: ({ follow }) => follow === true,
   inSpace: true,
   summary: "Show the event timeline: elections, votes, replication, faults",

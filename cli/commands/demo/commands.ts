@@ -89,6 +89,7 @@ const env = command({
 
 const logs = command({
   path: ["demo", "logs"],
+  endsWithReader: true,
   connects: false,
   summary: "Print the node logs",
   args: { node: optional(nodeId, "a node id; all nodes by default") },

@@ -60,6 +60,7 @@ const put = command({
 
 const get = command({
   path: ["kv", "get"],
+  endsWithReader: true,
   negativeAnswers: ["NOT_FOUND"],
   inSpace: true,
   summary: "Print a value",
@@ -152,6 +153,7 @@ const del = command({
 
 const ls = command({
   path: ["kv", "ls"],
+  endsWithReader: true,
   inSpace: true,
   summary: "List keys in byte order",
   description:
@@ -225,6 +227,7 @@ const batch = command({
 
 const history = command({
   path: ["kv", "history"],
+  endsWithReader: true,
   negativeAnswers: ["NOT_FOUND"],
   inSpace: true,
   summary: "Show who changed a key or a prefix, and when",
@@ -324,6 +327,7 @@ const span = {
 
 const diff = command({
   path: ["kv", "diff"],
+  endsWithReader: ({ exitCode }) => exitCode !== true,
   negativeAnswers: ["CHECK_FAILED"],
   inSpace: true,
   summary: "Show what changed since a revision or a time",
@@ -340,6 +344,7 @@ const diff = command({
 
 const revert = command({
   path: ["kv", "revert"],
+  endsWithReader: ({ dryRun }) => dryRun === true,
   readsThenWrites: true,
   inSpace: true,
   summary: "Restore keys to an earlier revision or time",

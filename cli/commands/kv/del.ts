@@ -48,7 +48,7 @@ export async function del(typed: RequestOf<"kv del">, context: Context): Promise
   if (isInteractive(context)) printResult();
   printUndo(request, { from: revision - 1, until: revision, isUnrestricted }, context);
   if (bytesBefore !== null) await warnIfUndoExpires({ bytesBefore, deleted }, context);
-  if (!isInteractive(context)) printResult(); // last, because a closed stdout ends the command
+  if (!isInteractive(context)) printResult(); // last, because a failed write to stdout ends the command
 }
 
 async function nothingDeletedHint(key: Uint8Array | null, request: DelRequest, context: Context): Promise<Hint> {

@@ -7,6 +7,7 @@ import { choice, duration, integer, requestIdText, text } from "../../parser/val
 
 const watch = command({
   path: ["kv", "watch"],
+  endsWithReader: ({ exec }) => exec === undefined,
   inSpace: true,
   summary: "Print changes as they happen",
   description:
@@ -61,6 +62,7 @@ const watch = command({
 
 const exportKeys = command({
   path: ["kv", "export"],
+  endsWithReader: true,
   inSpace: true,
   summary: "Export keys as JSON lines, nested JSON, YAML, .env or files",
   description:

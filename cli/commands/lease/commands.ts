@@ -32,6 +32,7 @@ const grant = command({
 
 const keepalive = command({
   path: ["lease", "keepalive"],
+  endsWithReader: true,
   completes: { id: "leases" },
   runsLong: true,
   queuesOutput: true,
@@ -62,6 +63,7 @@ const revoke = command({
 
 const ls = command({
   path: ["lease", "ls"],
+  endsWithReader: true,
   inSpace: true,
   summary: "List leases, oldest first",
   description:

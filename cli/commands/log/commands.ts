@@ -6,6 +6,7 @@ const directory = required(text, "the data directory of a stopped node");
 
 const show = command({
   path: ["log", "show"],
+  endsWithReader: true,
   connects: false,
   inSpace: true,
   summary: "Print the Raft log of a stopped node",

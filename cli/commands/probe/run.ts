@@ -1,7 +1,7 @@
 /** Runs a probe: starts puts on a schedule regardless of their outcomes, and prints a summary at the end. */
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
-import { jsonLine, out } from "../../output/output.ts";
+import { jsonLine, out, stdoutReader } from "../../output/output.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { putKey } from "../../../src/client/http/kv_requests.ts";
@@ -17,6 +17,8 @@ export async function runProbe(request: RequestOf<"probe">, context: Context): P
   const countMax = request.count ?? Infinity;
   /** The error of the last put, as long as every put has been denied. */
   let denial: ProaError | null = null;
+  const reader = { isGone: false };
+  stdoutReader.onClosed = () => (reader.isGone = true);
   for (let number = 1; number <= countMax && !end.isReached(); number++) {
     const next = performance.now() + request.interval;
     const put = await end.before(probeOnce({ ...request, key, number }, context));
@@ -24,6 +26,7 @@ export async function runProbe(request: RequestOf<"probe">, context: Context): P
     record.add(put);
     denial = number === 1 || denial !== null ? put.denial : null;
     printPut(put, context);
+    if (reader.isGone) break;
     if (number < countMax) await end.before(sleep(Math.max(0, next - performance.now())));
   }
   // Puts that were all denied say nothing about availability.
