@@ -21,7 +21,7 @@ export function isSkippedName(name: string): boolean {
 export function directorySource(directory: string): Source {
   const root = realpathSync(directory);
   const keys: string[] = [];
-  const notes: string[] = [];
+  const skippedFiles: string[] = [];
   const marks = new LeaseMarks();
   const walk = (prefix: string, parents: readonly string[]): void => {
     for (const name of readdirSync(join(root, prefix)).sort()) {
@@ -29,7 +29,7 @@ export function directorySource(directory: string): Source {
       if (isSkippedName(name)) {
         if (name === marksFileName && lstatSync(join(root, key)).isFile())
           marks.readComments(readFileSync(join(root, key), "utf8"), prefix);
-        else notes.push(`skipped ${key}`);
+        else skippedFiles.push(key);
         continue;
       }
       if (!existsSync(join(root, key))) {
@@ -63,7 +63,7 @@ export function directorySource(directory: string): Source {
     }
     if (batch.length > 0) yield batch;
   }
-  return { form: "directory", titleLines: 0, notes, pairs };
+  return { form: "directory", titleLines: 0, skippedFiles, pairs };
 }
 
 function badFile(key: string, reason: string): ProaError {

@@ -13,6 +13,10 @@ export interface Source {
   readonly titleLines: number;
   /** Notes for the user about the input. Complete once all pairs have been read. */
   readonly notes?: readonly string[];
+  /** The names whose value is null, which give no key. Complete once all pairs have been read. */
+  readonly nulls?: readonly string[];
+  /** The files and subdirectories of a directory that are not read. */
+  readonly skippedFiles?: readonly string[];
   /** The prefix that a proa export was limited to. Known once the first pairs have been read. */
   readonly exportPrefix?: Uint8Array;
   /** Whether a nested JSON object became a single value. */

@@ -13,7 +13,6 @@ import { base64Decode, bytesOfJson, percentDecode, utf8Text } from "../../src/li
 import { firstInvalidLine, notUtf8 } from "../../src/lib/text_encoding.ts";
 import type { JsonFormat, Source } from "./formats.ts";
 import { visitNames } from "../input/json_names.ts";
-import { nullNotes } from "./tree.ts";
 import { keyText } from "../../src/wire/mod.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 
@@ -39,7 +38,7 @@ export class JsonSource implements Source {
   private keys = 0;
   private readonly frame = new ExportFrame();
   /** The keys that were skipped because their value is null. */
-  private readonly nulls: string[] = [];
+  readonly nulls: string[] = [];
   /** Whether a nested object became a single value. */
   hasNested = false;
   private readonly pages = new DumpPages();
@@ -66,7 +65,7 @@ export class JsonSource implements Source {
   get notes(): readonly string[] {
     // The lines may be a Consul export without `flags`.
     const encoded = "warning: all values look like base64, and were not decoded; --from consul decodes them";
-    return [...nullNotes(this.nulls), ...(this.lineValues.isLikely ? [encoded] : [])];
+    return this.lineValues.isLikely ? [encoded] : [];
   }
 
   get exportPrefix(): Uint8Array {

@@ -14,7 +14,6 @@ import {
   type TableLayout,
 } from "./table_layout.ts";
 import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
-import { nullNotes } from "./tree.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
 import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
@@ -78,7 +77,7 @@ async function documentSource(
   options: DocumentOptions,
 ): Promise<Source> {
   const { form, pairs, nulls, notes = [], partial = null } = await readDocument(chunks, from, options);
-  return { form, titleLines: 0, notes: [...notes, ...nullNotes(nulls)], partial, pairs: () => [pairs] };
+  return { form, titleLines: 0, notes, nulls, partial, pairs: () => [pairs] };
 }
 
 function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): Source {

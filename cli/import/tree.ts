@@ -1,5 +1,5 @@
 /** Turns a nested document into keys: the names on the path to each value, joined by slashes. */
-import { badLine, pairOf, shortList, type Gap, type Pair } from "./pair.ts";
+import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
 import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 
 /** The deepest nesting that is imported or exported. */
@@ -57,11 +57,6 @@ function leafFields(key: string, value: unknown): Readonly<Record<string, unknow
 /** A pair whose line is looked up only for an error. Throws USAGE. */
 export function locatedPair(fields: Readonly<Record<string, unknown>>, findLine: () => number): Pair {
   return unlessFailed(() => pairOf(fields, 0)) ?? pairOf(fields, findLine()); // fails again, with the line
-}
-
-/** The note that lists the keys whose value is null. */
-export function nullNotes(nulls: readonly string[]): readonly string[] {
-  return nulls.length === 0 ? [] : [`skipped ${nulls.length} null values: ${shortList(nulls)}`];
 }
 
 /** A string or literal as it is, anything else as JSON. */

@@ -136,6 +136,30 @@ test("an empty input or prefix is refused, and a prefix that shrinks is reported
     expect(await proa("proa kv apply - --prefix app/ --yes", "")).toContain("added 0, changed 0, deleted 1 rev=5\n");
   }));
 
+test("a null or a skipped file is called skipped only if no key is deleted for it", () =>
+  withCommands(async ({ node, proa, save, cwd }) => {
+    save("app.yaml", "host: db1\npassword:\npool:\nunset:\n");
+    save("app.json", '{"host":"db1","password":null,"pool":null,"unset":null}');
+    mkdirSync(join(cwd, "tree/.git"), { recursive: true });
+    save("tree/host", "db1");
+    for (const line of ["apply app.yaml", "apply app.json", "import app.yaml --delete"]) {
+      for (const key of ["host", "password", "pool/size"]) await node.client.put(`app/${key}`, "db1");
+      const run = (flags: string): Promise<string> => proa(`proa kv ${line} --prefix app/ ${flags}`);
+      const reason = "deleted, because the input has null for them: app/password, app/pool/size";
+      expect(await run("--dry-run --json")).toContain(`{"warning":"these keys would be ${reason}"}`);
+      const output = await run("");
+      expect(output).toContain(`proa: warning: these keys were ${reason}\n`);
+      expect(output).toContain("skipped 1 null values: unset\n");
+    }
+    await node.client.put("app/password", "1");
+    expect(await proa("proa kv import app.yaml --prefix app/")).toStartWith("skipped 3 null values");
+    expect(await proa("proa kv apply tree --prefix app/")).toStartWith("skipped .git\n");
+    await node.client.put("app/.git/HEAD", "1");
+    expect(await proa("proa kv apply tree --prefix app/")).toStartWith(
+      "proa: warning: these keys were deleted, because proa does not read their files: app/.git/HEAD\n- ",
+    );
+  }));
+
 test("an error of the input quotes a value only with --values", () =>
   withCommands(async ({ proa }) => {
     const inputs = ["pw: *s3cret", "pw: !s3cret x", "pw: |s3cret", "key,value\npw,a,s3cret", "s3cret", "pw,s3cret"];

@@ -1,6 +1,7 @@
 /** Implements `proa kv apply`: checks the input, and explains why an apply has changed nothing. */
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
+import type { Source } from "../../import/formats.ts";
 import { badLine, QuotingError } from "../../import/pair.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { localTimeText } from "../../output/local_time.ts";
@@ -19,6 +20,7 @@ import {
   underPrefix,
   unseparatedPrefix,
 } from "./import_source.ts";
+import { reportOmittedNames } from "./omitted_names.ts";
 import { ValueSpool } from "./value_spool.ts";
 import { applyKeys, type ApplyOutcome } from "../../../src/client/apply/apply.ts";
 import { conflictsMax } from "../../../src/client/apply/conflicts.ts";
@@ -57,8 +59,10 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     warn("the keys were applied, but the state before that cannot be read, so the changes are not listed");
     return context.output.confirmation({ revision: outcome.revision }, `applied rev=${outcome.revision}`);
   }
-  await reportApply({ ...outcome, client, pairs, form: input.form }, request, context);
   const { changes, skipped } = outcome.plan;
+  const deleted = changes.flatMap(({ key, fate }) => (fate === "deleted" ? [key] : []));
+  reportOmittedNames(input.source, { prefix: wanted.prefix, keys: deleted, dryRun: request.dryRun }, context);
+  await reportApply({ ...outcome, client, pairs, form: input.form }, request, context);
   const length = changes.length + skipped.filter(({ reason }) => reason !== "if_absent").length;
   if (request.exitCode && length > 0)
     throw new ProaError("CHECK_FAILED", `${length === 1 ? "1 key differs" : `${length} keys differ`} from the input`);
@@ -85,7 +89,11 @@ function checked(typed: RequestOf<"kv apply">): ApplyRequest {
   return { ...typed, prefix, file };
 }
 
-async function readInput(request: ApplyRequest, context: Context, spool: ValueSpool): Promise<ImportInput> {
+async function readInput(
+  request: ApplyRequest,
+  context: Context,
+  spool: ValueSpool,
+): Promise<ImportInput & { readonly source: Source }> {
   const opened = await openSource(request, "apply");
   const source = underPrefix(opened, prefixBytes(request.prefix, "apply"));
   const input = await readAll(source, { ifAbsent: false }, context, spool);
@@ -100,7 +108,7 @@ async function readInput(request: ApplyRequest, context: Context, spool: ValueSp
     throw usageError("kv apply", reason, ["write such keys with ", proa`kv import`]);
   }
   for (const note of opened.notes ?? []) context.output.note(escapeText(note));
-  return input;
+  return { ...input, source: opened };
 }
 
 function withRetryHint(error: unknown): never {

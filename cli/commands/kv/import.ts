@@ -38,6 +38,7 @@ import {
   underPrefix,
   unseparatedPrefix,
 } from "./import_source.ts";
+import { noDeletions, reportOmittedNames } from "./omitted_names.ts";
 import type { Change } from "./changes.ts";
 import type { RequestOf } from "../index.ts";
 import type { WithPrefix } from "../../parser/key_prefix.ts";
@@ -71,8 +72,10 @@ export async function importFile(request: ImportRequest, context: Context): Prom
   }
   const opened = await openSource(request, "import");
   const source = prefix === undefined ? opened : underPrefix(opened, prefixBytes(prefix, "import"));
-  if (!request.delete || prefix === undefined) await importSource(source, request, context);
-  else {
+  if (!request.delete || prefix === undefined) {
+    await importSource(source, request, context);
+    reportOmittedNames(opened, noDeletions, context);
+  } else {
     using spool = new (await import("./value_spool.ts")).ValueSpool(context.runtime);
     const input = await readAll(source, request, context, spool);
     if (opened.partial) {
@@ -81,8 +84,12 @@ export async function importFile(request: ImportRequest, context: Context): Prom
       throw badLine(line, `--delete needs the complete input, but ${reason}`, hint);
     }
     requireChosenNesting(opened, request, "import");
-    if (request.dryRun) await showDryRun({ ...input, deletePrefix: prefix }, context);
-    else await synchronize({ ...request, ...input, prefix }, context);
+    const { deleted, kept } = request.dryRun
+      ? { deleted: await showDryRun({ ...input, deletePrefix: prefix }, context), kept: [] }
+      : await synchronize({ ...request, ...input, prefix }, context);
+    const deletions = { prefix: prefixBytes(prefix, "import"), keys: deleted, dryRun: request.dryRun };
+    reportOmittedNames(opened, deletions, context);
+    if (kept.length > 0) throw keptKeysError(kept);
   }
   if (opened.partial) context.output.note(`warning: line ${opened.partial.line}: ${opened.partial.reason}`);
   for (const note of opened.notes ?? []) context.output.note(escapeText(note));
@@ -100,10 +107,11 @@ export async function importSource(source: Source, request: ImportRequest, conte
 /** How many keys a dry run lists in `first`. */
 const shownMax = 10;
 
+/** Returns the keys that the import would delete. */
 async function showDryRun(
   { pairs, form, spool, deletePrefix }: ImportInput & { readonly deletePrefix: string | null },
   context: Context,
-): Promise<void> {
+): Promise<readonly Uint8Array[]> {
   const { output } = context;
   const first = pairs.slice(0, shownMax).map(({ command }) => command.key);
   using client = libraryClient(context);
@@ -127,17 +135,18 @@ async function showDryRun(
     const lines = [title, ...first.map(escapeBytes), ...(pairs.length > shownMax ? ["…"] : [])];
     output.result({ ...fields, compared: false }, () => `${lines.join("\n")}\n`);
     output.note(`warning: not compared with the store: ${plan.message}`);
-    return;
+    return [];
   }
   if (output.mode === "table") out(`${title}\n`);
   await (await import("./changes.ts")).printChanges(plan.changes, { output, fields: { ...fields, compared: true } });
+  return plan.extra.map(({ key }) => key);
 }
 
-/** Makes the prefix equal to the input. Writes only the differences, and deletes last. */
+/** Makes the prefix equal to the input. Writes only the differences, and deletes last. Keeps a key that has changed meanwhile. */
 async function synchronize(
   request: ImportRequest & ImportInput & { readonly prefix: string },
   context: Context,
-): Promise<void> {
+): Promise<Readonly<Record<"deleted" | "kept", readonly Uint8Array[]>>> {
   const { pairs, form, prefix, yes } = request;
   if (pairs.length === 0 && !yes)
     throw usageError(
@@ -149,25 +158,26 @@ async function synchronize(
   using client = libraryClient(context);
   const plan = await planImport(client, request, prefix);
   const progress = await run({ form, titleLines: 0, pairs: () => batchesOf(plan.writes) }, request, context);
-  const kept: string[] = [];
+  const deleted: Uint8Array[] = [];
+  const kept: Uint8Array[] = [];
   try {
     const additions = plan.extra.map((after) => ({ key: after.key, before: null, after }));
     for await (const { key, outcome } of revertInBatches(client, additions))
-      if (outcome === "conflict") kept.push(escapeBytes(key));
+      (outcome === "conflict" ? kept : deleted).push(key);
     progress.revision = await client.revision();
   } catch (error) {
     throw error instanceof ProaError ? withProgress(error, progress) : error;
   }
-  report({ ...progress, skipped: pairs.length - progress.imported, deleted: plan.extra.length - kept.length }, context);
+  report({ ...progress, skipped: pairs.length - progress.imported, deleted: deleted.length }, context);
   const isUnrestricted = prefix === "" && plan.extra.length > 0;
   if (plan.changes.length > 0)
     printUndo({ prefix }, { from: plan.revision, until: progress.revision, isUnrestricted }, context);
-  if (kept.length === 0) return;
-  throw new ProaError(
-    "PRECONDITION_FAILED",
-    `Keys that changed during the import were not deleted: ${kept.join(", ")}`,
-    { applied: "yes" },
-  );
+  return { deleted, kept };
+}
+
+function keptKeysError(kept: readonly Uint8Array[]): ProaError {
+  const message = `Keys that changed during the import were not deleted: ${kept.map(escapeBytes).join(", ")}`;
+  return new ProaError("PRECONDITION_FAILED", message, { applied: "yes" });
 }
 
 /** All values of a batch are in memory at once. Bytes. */

@@ -121,7 +121,7 @@ const importKeys = command({
   description:
     "Reads YAML, TOML, INI, JSON with or without comments, Java properties, .env, CSV, TSV, a directory of files, and the output of kv " +
     "export, etcdctl, consul and kubectl. Nested names are joined by slashes, lists " +
-    "are stored as JSON, and null values are skipped. Records and tables have key and value, or key_b64 and " +
+    "are stored as JSON, and a null gives no key, so --delete deletes a stored key of that name. Records and tables have key and value, or key_b64 and " +
     "value_b64, and may have ttl, if_absent and if_rev. An import is not atomic; if it fails, it can be " +
     "repeated. kv apply writes a file in one revision. --timeout applies to each request.",
   args: { path: optional(text, "a file or directory; with --from etcd, also the client URL of a running etcd") },
@@ -164,7 +164,7 @@ const apply = command({
   inSpace: true,
   summary: "Make a prefix equal to a file or directory, in one revision",
   description:
-    "Reads the formats of kv import. Writes the keys that differ and deletes the keys that the input lacks, all in one " +
+    "Reads the formats of kv import. Writes the keys that differ and deletes the keys that the input lacks or sets to null, all in one " +
     "revision or not at all, and prints the command that undoes it. Locks and keys with a lease are left alone. " +
     "Marks added keys with +, changed keys with ~ and deleted keys with -. One apply changes at most 10,000 keys " +
     "and 7.5 MiB. If the outcome is unknown (exit 4), repeat the command with the --request-id from the message. " +
