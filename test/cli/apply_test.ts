@@ -136,6 +136,28 @@ test("an empty input or prefix is refused, and a prefix that shrinks is reported
     expect(await proa("proa kv apply - --prefix app/ --yes", "")).toContain("added 0, changed 0, deleted 1 rev=5\n");
   }));
 
+test("the hint of each guard names an option that lifts only that guard", () =>
+  withCommands(async ({ proa }) => {
+    const optionFor = async (line: string, input: string) => /hint: .*add (--[a-z-]+)/.exec(await proa(line, input))[1];
+    for (const [verb, prefixes] of [
+      ["apply -", ["''", "app"]],
+      ["import --delete", ["app"]],
+    ] as const) {
+      for (const prefix of prefixes) {
+        const line = `proa kv ${verb} --prefix ${prefix}`;
+        const forPrefix = await optionFor(line, "a: 1\n");
+        expect(await proa(`${line} ${forPrefix} -q`, "a: 1\n")).not.toContain("exit");
+        const forInput = await optionFor(`${line} ${forPrefix}`, "");
+        expect(await proa(`${line} ${forInput}`, "")).toEndWith("exit 2");
+        expect(await proa("proa ls --count")).toBe("1\n");
+        await proa(`${line} ${forPrefix} ${forInput}`, "");
+        expect(await proa("proa ls --count")).toBe("0\n");
+      }
+    }
+    expect(await proa("proa kv apply - --prefix '' --allow-unseparated-prefix", "a: 1\n")).toEndWith("exit 2");
+    expect(await proa("proa kv apply - --prefix '' --yes", "")).toStartWith("no changes");
+  }));
+
 test("a null or a skipped file is called skipped only if no key is deleted for it", () =>
   withCommands(async ({ node, proa, save, cwd }) => {
     save("app.yaml", "host: db1\npassword:\npool:\nunset:\n");

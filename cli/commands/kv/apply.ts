@@ -32,8 +32,6 @@ import { parseRequestId } from "../../../src/wire/mod.ts";
 
 type ApplyRequest = Omit<RequestOf<"kv apply">, "prefix" | "file"> & { readonly prefix: string; readonly file: string };
 
-const ifIntended = "add --yes if that is intended";
-
 export async function apply(typed: RequestOf<"kv apply">, context: Context): Promise<void> {
   const request = checked(typed);
   using spool = new ValueSpool(context.runtime);
@@ -43,8 +41,10 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
   using client = libraryClient(context);
   const pairs = await dropFormerEntries(client, input.pairs, input.form);
   const puts = pairs.flatMap(({ command, dropped }) => (dropped === "lock" ? [] : command));
-  if (puts.length === 0 && !request.yes)
-    throw usageError("kv apply", "the input has no keys, so the apply would delete the whole prefix", ifIntended);
+  if (puts.length === 0 && !request.allowEmptyInput && !request.yes) {
+    const hint = "add --allow-empty-input if that is intended";
+    throw usageError("kv apply", "the input has no keys, so the apply would delete the whole prefix", hint);
+  }
   const wanted = {
     prefix: prefixBytes(request.prefix, "apply"),
     puts,
@@ -68,7 +68,7 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     throw new ProaError("CHECK_FAILED", `${length === 1 ? "1 key differs" : `${length} keys differ`} from the input`);
 }
 
-/** An unset variable must not select every key, so the empty prefix needs --yes in scripts too. */
+/** An unset variable must not select every key, so the empty prefix needs its option in scripts too. */
 function checked(typed: RequestOf<"kv apply">): ApplyRequest {
   const { prefix, yes, dryRun } = typed;
   const file = typed.path ?? typed.file;
@@ -76,9 +76,11 @@ function checked(typed: RequestOf<"kv apply">): ApplyRequest {
     throw usageError("kv apply", "give one file or directory; - is stdin");
   if (typeof prefix !== "string")
     throw usageError("kv apply", "--prefix is required", "name the keys that the input replaces, as in --prefix app/");
-  if (prefix === "" && !yes)
-    throw usageError("kv apply", "the prefix is empty, so the input would replace every key", ifIntended);
-  const unseparated = yes ? null : unseparatedPrefix(prefix);
+  if (prefix === "" && !typed.allowEmptyPrefix && !yes) {
+    const hint = "add --allow-empty-prefix if that is intended";
+    throw usageError("kv apply", "the prefix is empty, so the input would replace every key", hint);
+  }
+  const unseparated = typed.allowUnseparatedPrefix || yes ? null : unseparatedPrefix(prefix);
   if (unseparated !== null) {
     const { reason, example, hint } = unseparated;
     throw usageError("kv apply", `${reason}, so the apply would delete keys such as ${example}`, hint);

@@ -63,7 +63,8 @@ export async function importFile(request: ImportRequest, context: Context): Prom
   const { prefix } = request;
   if (request.delete && prefix === undefined)
     throw usageError("kv import", `--delete needs --prefix; ${emptyPrefix} means every key`);
-  const unseparated = prefix === undefined || request.yes ? null : unseparatedPrefix(prefix);
+  const acceptsUnseparated = request.allowUnseparatedPrefix || request.yes;
+  const unseparated = prefix === undefined || acceptsUnseparated ? null : unseparatedPrefix(prefix);
   if (unseparated !== null) {
     const { reason, example, hint } = unseparated;
     if (request.delete && !request.dryRun)
@@ -148,13 +149,17 @@ async function synchronize(
   context: Context,
 ): Promise<Readonly<Record<"deleted" | "kept", readonly Uint8Array[]>>> {
   const { pairs, form, prefix, yes } = request;
-  if (pairs.length === 0 && !yes)
+  if (pairs.length === 0 && !request.allowEmptyInput && !yes)
     throw usageError(
       "kv import",
       "the input is empty, so --delete would delete the whole prefix",
-      "add --yes if that is intended",
+      "add --allow-empty-input if that is intended",
     );
-  if (prefix === "" && !yes) await confirmEveryKey("Replace every key", context);
+  if (prefix === "" && !request.allowEmptyPrefix && !yes) {
+    await confirmEveryKey("Replace every key", context).catch((error: unknown) => {
+      throw error instanceof ProaError ? error.with({ hint: "--allow-empty-prefix skips the question" }) : error;
+    });
+  }
   using client = libraryClient(context);
   const plan = await planImport(client, request, prefix);
   const progress = await run({ form, titleLines: 0, pairs: () => batchesOf(plan.writes) }, request, context);

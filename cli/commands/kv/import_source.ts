@@ -75,7 +75,7 @@ export function unseparatedPrefix(prefix: string): Readonly<Record<"reason" | "e
   return {
     reason: `the prefix ${escapeText(prefix)} does not end with a separator`,
     example: `${escapeText(prefix)}2/a`,
-    hint: `use --prefix ${quoteWord(`${prefix}/`)}, or add --yes if that is intended`,
+    hint: `use --prefix ${quoteWord(`${prefix}/`)}, or add --allow-unseparated-prefix if that is intended`,
   };
 }
 

@@ -112,6 +112,12 @@ const formatOptions = {
   valueColumn: option("name", text, "the column of a table that holds the values"),
 };
 
+const allowEmptyInput = flag("accept an input without keys, which deletes every key of the prefix");
+const allowUnseparatedPrefix = flag(
+  "accept a prefix such as app, which lacks a final separator and also covers app2/a",
+);
+const allowAll = flag("accept an empty input, an empty prefix, and a prefix without a final separator", "y");
+
 const importKeys = command({
   path: ["kv", "import"],
   readsThenWrites: true,
@@ -132,10 +138,10 @@ const importKeys = command({
     ...formatOptions,
     follow: flag("with the URL of an etcd: keep copying changes until Ctrl-C"),
     delete: flag("delete the keys under --prefix that are not in the input"),
-    yes: flag(
-      "accept a prefix without a final separator; with --delete, accept an empty input and do not ask about an empty prefix",
-      "y",
-    ),
+    allowEmptyPrefix: flag("with --delete: do not ask before replacing every key of the space"),
+    allowEmptyInput,
+    allowUnseparatedPrefix,
+    yes: allowAll,
     ifAbsent: flag("skip keys that exist"),
     dryRun: flag("check the input and show how it differs from the store, without writing"),
   },
@@ -179,7 +185,10 @@ const apply = command({
     ifRev: option("revision", integer(1), "only if no key under the prefix has changed since this plan, else exit 6"),
     from,
     ...formatOptions,
-    yes: flag("accept an empty input, an empty prefix, or a prefix without a final separator", "y"),
+    allowEmptyPrefix: flag("accept --prefix '', which makes the whole space equal to the input"),
+    allowEmptyInput,
+    allowUnseparatedPrefix,
+    yes: allowAll,
     requestId: option("id", requestIdText, "repeat the apply with this id, from the message of exit 4"),
   },
   timeLimit: "step",
