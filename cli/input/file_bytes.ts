@@ -2,7 +2,7 @@
 import { closeSync, openSync } from "node:fs";
 import { readFully } from "../process/descriptors.ts";
 import { limitedPipes } from "../../src/lib/pipes.ts";
-import { readFailure } from "../../src/lib/system_errors.ts";
+import { hasCode, readFailure, readPermissionHint } from "../../src/lib/system_errors.ts";
 import { type Hint, ProaError } from "../../src/lib/errors.ts";
 import { withoutCredentials } from "../../src/lib/secrets.ts";
 
@@ -23,7 +23,7 @@ export function fileBytes(path: string, { what, bytesMax, hint }: FileRequest): 
     return readFully(descriptor, bytesMax);
   } catch (error) {
     throw new ProaError("USAGE", `Cannot read ${what} from ${withoutCredentials(path)}: ${readFailure(error)}`, {
-      hint,
+      hint: hasCode(error, "EACCES") ? readPermissionHint : hint,
       cause: error,
     });
   } finally {

@@ -1,6 +1,7 @@
 /** The text that reports a failure, and its exit status. Every failure of every command ends here. */
-import { errorCode, fileErrors } from "../../src/lib/system_errors.ts";
+import { errorCode, fileErrors, readPermissionHint, writePermissionHint } from "../../src/lib/system_errors.ts";
 import { jsonLine } from "./output.ts";
+import { otherPermissionHint } from "./permission_hint.ts";
 import type { Command } from "../parser/command.ts";
 import { hintText, ProaError } from "../../src/lib/errors.ts";
 
@@ -15,7 +16,8 @@ export interface ErrorReport {
  * with a hint. Anything other than a `ProaError` or a local system error is a bug, and its stack is printed too.
  */
 export function errorReport(thrown: unknown, json: boolean): ErrorReport {
-  const error = thrown instanceof ProaError ? thrown : (fileSystemError(thrown) ?? internalError(thrown));
+  const error =
+    thrown instanceof ProaError ? withExactPermission(thrown) : (fileSystemError(thrown) ?? internalError(thrown));
   if (json) return { text: jsonLine(error.toJSON()), exit: error.exit };
   // Only the leader refuses a change of members, so the endpoints would repeat its reason.
   const hasDetails = error.tried.length > 0 && error.code !== "MEMBERSHIP_REFUSED";
@@ -31,6 +33,14 @@ export function isNegativeAnswer(error: ProaError, { negativeAnswers = [] }: Com
   return error.reason === undefined && negativeAnswers.includes(error.code);
 }
 
+/** A read or a write can also fail because it cannot reach its file, and a write because it cannot read a directory. */
+function withExactPermission(error: ProaError): ProaError {
+  const isWriting = error.hint === writePermissionHint;
+  if (!isWriting && error.hint !== readPermissionHint) return error;
+  const hint = otherPermissionHint(error.cause, { isWriting });
+  return hint === null ? error : error.with({ hint });
+}
+
 /** Codes that never indicate a bug. A write that fails with one of them does not report its path. */
 const resourceErrorCodes = new Set(["ENOSPC", "EDQUOT", "EIO", "EMFILE", "ENFILE"]);
 
@@ -41,7 +51,7 @@ function fileSystemError(thrown: unknown): ProaError | null {
   const path = thrown instanceof Error && "path" in thrown ? String(thrown.path) : null;
   if (reason === undefined || (path === null && !resourceErrorCodes.has(code))) return null;
   return new ProaError("LOCAL_RESOURCE", `Cannot use ${path ?? "a file"}: ${reason}`, {
-    hint,
+    hint: otherPermissionHint(thrown, { isWriting: false }) ?? hint,
     applied: "unknown",
     cause: thrown,
   });

@@ -36,9 +36,15 @@ export function succeeds(work: () => unknown): boolean {
   return orNull(() => void work()) !== null;
 }
 
+/** The usual hint for EACCES. The command line replaces it if another permission is missing. */
+export const writePermissionHint = "give this user write permission, or use another path";
+
+/** The hint for an EACCES of a read. */
+export const readPermissionHint = "give this user read permission, or use another path";
+
 /** File system errors, with the reason and a hint. */
 export const fileErrors: Readonly<Record<string, readonly [reason: string, hint: string]>> = {
-  EACCES: ["permission denied", "give this user write permission, or use another path"],
+  EACCES: ["permission denied", writePermissionHint],
   EPERM: ["operation not permitted", "check this user's permissions, or use another path"],
   EROFS: ["the file system is read-only", "use a writable path"],
   ENOSPC: ["the disk is full", "free disk space, or use a path on another disk"],

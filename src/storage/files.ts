@@ -20,7 +20,7 @@ import {
 import { dirname, join, resolve, sep } from "node:path";
 import { createPrivateDirectory, syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import { isError, orNull } from "../lib/system_errors.ts";
+import { isError, orNull, readPermissionHint } from "../lib/system_errors.ts";
 import { windows } from "../lib/windows.ts";
 import { randomUUID } from "node:crypto";
 import type { DataFileName } from "./data_files.ts";
@@ -98,8 +98,8 @@ export function namesIn(directory: string): readonly string[] {
     : [];
 }
 
-/** Runs `work` and converts file system errors to a `ProaError`. Other errors propagate unchanged. */
-export function wrapFileErrors<T>(action: string, work: () => T): T {
+/** Runs `work` and converts file system errors to a `ProaError`. Other errors propagate unchanged. `accessHint` is for EACCES. */
+export function wrapFileErrors<T>(action: string, work: () => T, accessHint?: string): T {
   try {
     return work();
   } catch (cause) {
@@ -108,7 +108,8 @@ export function wrapFileErrors<T>(action: string, work: () => T): T {
     throw new ProaError(diskFailed ? "DISK_FAILED" : "LOCAL_RESOURCE", `Cannot ${action}: ${cause.message}`, {
       hint: diskFailed
         ? "repair the disk or free space, then restart the node; everything it acknowledged is on disk"
-        : "the directory and its files must be readable and writable for the user that runs the node",
+        : ((cause.code === "EACCES" ? accessHint : undefined) ??
+          "the directory and its files must be readable and writable for the user that runs the node"),
       cause,
     });
   }
@@ -132,7 +133,7 @@ export interface RandomAccessFile {
 
 /** Opens a file for random access. Throws a `ProaError`: LOCAL_RESOURCE or DISK_FAILED. */
 export function openRandomAccessFile(path: string): RandomAccessFile {
-  return wrapFileErrors(`read ${path}`, () => fileOfDescriptor(openSync(path, "r"), path));
+  return wrapFileErrors(`read ${path}`, () => fileOfDescriptor(openSync(path, "r"), path), readPermissionHint);
 }
 
 /**

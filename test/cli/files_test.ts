@@ -175,6 +175,23 @@ test.skipIf(notRoot !== null)(`a user does not lock a service out of its file${l
   }),
 );
 
+test.skipIf(notRoot !== null)(`the hint of a denied access names the missing permission${leftOut(notRoot)}`, () =>
+  withHomeAndNode(async (HOME, endpoint) => {
+    chmodSync(HOME, 0o755);
+    const script = `mkdir -p unreadable/a unsearchable/a/b readonly; cp ${proaBinary()} proa; chmod -R a+rX .
+        chmod 333 unreadable/a; chmod 666 unsearchable/a
+        hint() { setpriv --reuid 7 --regid 7 --clear-groups ./proa "$@" 2>&1 | sed -n "s|$(pwd -P)/||; s/^hint: //p"; }
+        for tree in unreadable unsearchable; do hint kv apply $tree --prefix app/; done
+        hint kv export unsearchable/a/keys; hint kv export readonly/keys`;
+    expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).trim().split("\n")).toEqual([
+      "give this user read permission, or use another path",
+      "give this user search permission (x) on unsearchable/a, or use another path",
+      "give this user search permission (x) on unsearchable/a, or use another path",
+      "give this user write permission, or use another path",
+    ]);
+  }),
+);
+
 test.skipIf(notRoot !== null)(`a file whose group cannot be kept gains no reader${leftOut(notRoot)}`, () =>
   withHomeAndNode(async (HOME, endpoint) => {
     chmodSync(HOME, 0o777);
