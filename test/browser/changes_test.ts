@@ -125,6 +125,7 @@ async function revertsApplyAtOnce(page: Page, client: Client): Promise<void> {
   await page.getByText("It will take several revisions").waitFor();
   expect(await client.revision()).toBe(last);
   await confirm(page, "Revert 299 keys", "The revert restored 299 keys.");
+  await page.getByText(`It took ${(await client.revision()) - last} revisions`).waitFor();
 }
 
 async function skipsLeasesAndLocks(page: Page, client: Client): Promise<void> {

@@ -196,5 +196,15 @@ test("an apply warns if its undo exceeds one request", () =>
   withCommands(async ({ node, proa }) => {
     for (const name of ["a", "b"]) await node.client.put(`app/${name}`, new Uint8Array(4_000_000), { large: true });
     expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\nb: 1\n")).toContain("an undo takes several revisions");
-    expect(await proa("proa kv revert --prefix app/ --rev 3 --until 4")).toBe("restored 2 keys, deleted 0 rev=6\n");
+    const undo = "proa kv revert --prefix app/ --rev 3 --until 4";
+    expect(await proa(`${undo} --dry-run`)).toContain("would take several revisions");
+    const [warning, result] = (await proa(`${undo} --json`))
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    expect([warning, result]).toMatchObject([
+      { warning: "the revert was too large for one revision, and took 2 revisions" },
+      { restored: 2, revision: 6, revisions: 2 },
+    ]);
+    expect(await (await node.client.apply("app/", { a: "1" })).undo()).toEqual({ skipped: [], revisions: 2 });
   }));

@@ -1,8 +1,11 @@
 /** A revert of every combination of a key's old state, its changed state and its present state. */
 import { expect, test } from "bun:test";
-import { differences, revert } from "../../src/client/keys/revert.ts";
+import type { Client } from "../../src/client/client.ts";
+import { differences, revert, type RevertStore } from "../../src/client/keys/revert.ts";
+import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
+import { rejection } from "../helpers/errors.ts";
 
 /** A value and the name of its lease. */
 const states = ["", "1", "2", "1 first", "1 second"];
@@ -28,7 +31,7 @@ test("a revert restores the value and lease of exactly the keys that have not be
     const span = { from: await write(0), until: await write(1) };
     await write(2);
     const outcomes = new Map<string, string>();
-    for await (const { key, outcome } of revert(client, differences(client, {}, span, { leases: true })))
+    for await (const { key, outcome } of revert(revertStoreOf(client), differences(client, {}, span, { leases: true })))
       outcomes.set(Buffer.from(key).toString(), outcome);
     const stored = new Map((await client.range({})).items.map((item) => [item.keyText, item]));
     for (const [old, changed, now] of rows) {
@@ -42,6 +45,50 @@ test("a revert restores the value and lease of exactly the keys that have not be
     }
   }));
 
+/** Deletes `keys`, and reverts that. Calls `interfere` before each transaction. Returns the outcomes and their revisions. */
+async function undeleteAround(client: Client, keys: readonly string[], interfere: (round: number) => unknown) {
+  const { revision: until } = await client.txn({ then: keys.map((key) => ({ delete: key })) });
+  const store = revertStoreOf(client);
+  let round = 0;
+  const txn: RevertStore["txn"] = async (...args) => {
+    await interfere(round++);
+    return store.txn(...args);
+  };
+  const results = await Array.fromAsync(revert({ ...store, txn }, differences(client, {}, { from: until - 1, until })));
+  const restored = results.filter(({ outcome }) => outcome === "restored");
+  const items = await Promise.all(restored.map(({ key }) => client.get(key)));
+  return {
+    skipped: results.flatMap(({ key, outcome }) => (outcome === "restored" ? [] : `${Buffer.from(key)} ${outcome}`)),
+    revisions: new Set(items.map((item) => item.modRevision)).size,
+  };
+}
+
+test("a revert is one revision although leases have ended before it, or end while it runs", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const { id: lease } = await client.lease.grant({ ttlMs: 600_000 });
+    const keys = ["a", "b", "c", "d", "e", "f"];
+    for (const key of keys) await client.put(key, "1", { b: { ttlMs: 600_000 }, e: { lease } }[key]);
+    expect(await undeleteAround(client, keys, (round) => round === 1 && client.lease.revoke(lease))).toEqual({
+      skipped: ["b lease_expired", "e lease_expired"],
+      revisions: 1,
+    });
+  }));
+
+test("a revert is one revision although another client writes one more of its keys before each attempt", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const keys = Array.from({ length: 128 }, (_, at) => `key${100 + at}`);
+    const putAll = () => client.txn({ then: keys.map((key) => ({ put: key, value: "1" })) });
+    await putAll();
+    expect(await undeleteAround(client, keys, (round) => round < 20 && client.put(keys[6 * round], "2"))).toEqual({
+      skipped: Array.from({ length: 20 }, (_, round) => `${keys[6 * round]} conflict`),
+      revisions: 1,
+    });
+    await putAll();
+    const error = await rejection(undeleteAround(client, keys, (round) => client.put(keys[round], "2")));
+    expect(error).toMatchObject({ code: "PRECONDITION_FAILED", applied: "no" });
+    expect(new Set((await client.range({})).items.map(({ text }) => text))).toEqual(new Set(["2"]));
+  }));
+
 test("a revert splits values that exceed one transaction, and keeps later writes over large values", () =>
   withSingleNode(async ({ client }) => {
     const keys = Array.from({ length: 9 }, (_, at) => `key${at}`);
@@ -52,6 +99,7 @@ test("a revert splits values that exceed one transaction, and keeps later writes
     const { revision: until } = await client.put("changed", "1");
     for (const key of ["changed", "deleted"]) await client.put(key, "later");
     const outcomes: string[] = [];
-    for await (const { outcome } of revert(client, differences(client, {}, { from, until }))) outcomes.push(outcome);
+    for await (const { outcome } of revert(revertStoreOf(client), differences(client, {}, { from, until })))
+      outcomes.push(outcome);
     expect(outcomes).toEqual(["conflict", "conflict", ...keys.map(() => "restored")]);
   }));

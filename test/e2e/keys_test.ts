@@ -180,7 +180,9 @@ test("revert, edit, export and import handle the largest keys and values that th
     await client.deleteRange({ prefix: "app/" });
     await client.put("app/zeros", "0");
     const diff = `proa kv diff --prefix app/ --rev ${revision} --keys-only -q`;
-    expect(await proa(`proa kv revert --prefix app/ --rev ${revision}`)).toMatch(/^restored 3 keys.*\n$/);
+    expect(await proa(`proa kv revert --prefix app/ --rev ${revision}`)).toMatch(
+      /took 3 revisions\n.*gRPC.*\nrestored 3 keys.*\n$/,
+    );
     expect(await proa(diff)).toBe("");
     expect((await client.range({ prefix: "app/" }, { keysOnly: true })).items.map((item) => item.lease)).toEqual([
       0,
@@ -188,7 +190,10 @@ test("revert, edit, export and import handle the largest keys and values that th
       lease,
     ]);
     await client.deleteRange({ prefix: "app/" });
-    expect([await proa("proa kv import dump.jsonl -q"), await proa(diff)]).toEqual(["", ""]);
+    expect([await proa("proa kv import dump.jsonl -q"), await proa(diff)]).toEqual([
+      expect.stringMatching(/^proa: warning: .*gRPC.*\n$/),
+      "",
+    ]);
     expect(await proa("EDITOR='truncate -s 2000000' proa kv edit app/zeros")).toMatch(/^ok/);
     expect(await proa("EDITOR='truncate -s 2000000' proa kv edit app/empty")).toMatch(/shorten it to 1 MiB.*\nexit 2$/);
     const conflict = await proa("EDITOR='proa put app/zeros 0 -q; truncate -s 1500000' proa kv edit app/zeros");
@@ -294,7 +299,7 @@ test.skipIf(noTerminal !== null)(
       expect(await reply("n")).toContain("Cancelled");
       const [, undo = ""] = new RegExp(`deleted=${count + 1}\\s+undo: (.*)`).exec(await reply("y")) ?? [];
       expect(undo).toContain("--endpoints");
-      expect(await sh(undo)).toStartWith(`restored ${count + 1} keys`);
+      expect(await sh(undo)).toContain(` revisions\nrestored ${count + 1} keys`);
       expect((await proa("proa ls --values")) === listing).toBe(true);
     }),
 );

@@ -26,8 +26,12 @@ test.skipIf(obstacle !== null)(
       for (const refused of [await apply("other/", 129), await search(2)])
         expect(refused).toMatchObject({ stdout: "", stderr: expect.stringContaining("runs proa 0.5.0 or older") });
       expect((await search(2, 1)).stdout).toBe("large/key299\n");
-      const undo = await cluster.ok(..."kv revert --prefix large/ --rev 1 --until 2".split(" "));
-      expect(undo).toBe("restored 0 keys, deleted 300 rev=6\n");
+      const undo = await cluster.proa("kv revert --prefix large/ --rev 1 --until 2".split(" "));
+      expect(undo).toMatchObject({
+        status: 0,
+        stdout: "restored 0 keys, deleted 300 rev=6\n",
+        stderr: expect.stringContaining("took 3 revisions"),
+      });
     }).finally(() => cluster.stop());
   },
 );

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { commands } from "../../cli/commands/index.ts";
 import { traitsOf } from "../../cli/parser/command.ts";
 import { differences, expectedOutcome, revert } from "../../src/client/keys/revert.ts";
+import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
 import { entriesOf, type HistoryPage, type Item, withNewer } from "../../src/ui/page/change_feed.ts";
 import { connectedLine } from "../../src/ui/page/connected_line.ts";
 import { kvCommand, revisionCommand } from "../../src/ui/page/key_commands.ts";
@@ -133,7 +134,7 @@ test("the preview of a revert predicts the outcome of every key", () =>
       const present = { current: await client.get(change.key), hasLease: change.before?.lease === leases.live };
       predicted.set(Buffer.from(change.key).toString(), expectedOutcome(change, present));
     }
-    const results = await Array.fromAsync(revert(client, changes));
+    const results = await Array.fromAsync(revert(revertStoreOf(client), changes));
     expect(predicted).toEqual(new Map(results.map(({ key, outcome }) => [Buffer.from(key).toString(), outcome])));
     expect(new Set(predicted.values()).size).toBe(6);
   }));

@@ -8,6 +8,7 @@ import { jsonLine, out, warn } from "../../output/output.ts";
 import { type Change, changeJson, changeText } from "./changes.ts";
 import { kvCommand } from "./hints.ts";
 import { keysEndingInLease, mayBeLockEntry, warnOfLeaseIds, warnOfLockEntry } from "./import_leases.ts";
+import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import type { KeyFate, Plan } from "../../../src/client/apply/plan.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { fitsOneRevision, revertBytesOf } from "../../../src/client/keys/revert.ts";
@@ -45,6 +46,9 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
   warnOfSkipped(plan, context);
   warnOfLeases(applied, context);
   warnOfLargeUndo(plan);
+  warnOfLargeRevision(
+    plan.changes.reduce((sum, { key, put }) => sum + eventBytesOf(key, put?.value.length ?? null), 0),
+  );
   if (output.mode === "table" && output.quiet && !dryRun) return;
 
   const listed: object[] = [];

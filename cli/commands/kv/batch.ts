@@ -9,6 +9,7 @@ import { lineWords } from "../../input/line_words.ts";
 import { readLines, type Line } from "../../input/line_reader.ts";
 import { jsonLine, out, warn } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
+import { deletedRangeOf, deletionBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { repeatedName } from "../../input/json_names.ts";
 import { batchOperation, resultJson, type BatchResult } from "../../../src/client/keys/batch_operations.ts";
 import type { Client } from "../../../src/client/client.ts";
@@ -24,11 +25,14 @@ import { quotable } from "../../../src/lib/secrets.ts";
 interface Item {
   readonly line: number;
   readonly operation: Operation<BatchResult>;
+  /** The line as JSON. */
+  readonly fields: unknown;
 }
 
 interface Outcome {
   readonly line: number;
   readonly result: BatchResult;
+  readonly fields?: unknown;
 }
 
 export async function batch({ file, stopOnError }: RequestOf<"kv batch">, context: Context): Promise<void> {
@@ -39,6 +43,7 @@ export async function batch({ file, stopOnError }: RequestOf<"kv batch">, contex
       for await (const outcomes of run(client, group)) {
         out(outcomes.map((outcome) => outcomeText(outcome, context)).join(""));
         tally.add(outcomes);
+        await warnOfLargeDeletes(outcomes, context);
         const failure = stopOnError ? tally.failure("and the remaining lines were skipped") : null;
         if (failure !== null) throw failure;
       }
@@ -70,8 +75,22 @@ async function* run(client: Client, lines: readonly Line[]): AsyncGenerator<read
 async function* runItems(client: Client, items: readonly Item[]): AsyncGenerator<readonly Outcome[], void, void> {
   for (const run of runsOf(items)) {
     yield await Promise.all(
-      run.map(async ({ line, operation }) => ({ line, result: await client.run(operation).catch(resultOfError) })),
+      run.map(async ({ line, operation, fields }) => ({
+        line,
+        fields,
+        result: await client.run(operation).catch(resultOfError),
+      })),
     );
+  }
+}
+
+async function warnOfLargeDeletes(outcomes: readonly Outcome[], context: Context): Promise<void> {
+  for (const { result, fields } of outcomes) {
+    if (!result.ok) continue;
+    const { revision, deleted } = result.fields;
+    if (typeof revision !== "number" || typeof deleted !== "number") continue;
+    const range = deletedRangeOf(fields);
+    if (range !== null) warnOfLargeRevision(await deletionBytesOf({ range, deleted, revision }, context));
   }
 }
 
@@ -87,7 +106,8 @@ function parseLine({ number, bytes }: Line): Item | Outcome | null {
   const first = bytes.find((byte) => byte !== 0x20 && byte !== 0x09);
   if (first === undefined || first === 0x23) return null;
   try {
-    return { line: number, operation: batchOperation(first === 0x7b ? jsonOf(bytes) : fieldsOf(bytes), warn) };
+    const fields = first === 0x7b ? jsonOf(bytes) : fieldsOf(bytes);
+    return { line: number, operation: batchOperation(fields, warn), fields };
   } catch (error) {
     return {
       line: number,

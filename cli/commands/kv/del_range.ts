@@ -5,6 +5,7 @@ import { connectedText } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { warn } from "../../output/output.ts";
+import { deletionBytesOf, eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { pages } from "./ls.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { callKeyRoute, nextKeyOf } from "../../../src/client/http/kv_requests.ts";
@@ -42,6 +43,7 @@ export async function deleteRange(range: KeyRange, requestId: string | undefined
     warn(`deleted ${services} keys of registered services; if one belonged to an etcd election, restart its candidate`);
   for (const name of entries?.map(({ key }) => lockNameOf(utf8Text(key) ?? "")) ?? [])
     if (name !== null) warn(`ended the lock ${escapeText(name)}`);
+  warnOfLargeRevision(await deletionBytesOf({ range, ...deletion }, context));
   return deletion;
 }
 
@@ -56,6 +58,7 @@ export async function preview(target: KeyRange | Pick<Entry, "key">, ifRev: numb
     const kept = new Set(await withoutServices(ofEtcd, context));
     for (const entry of entries) if (!kept.has(entry)) keys.push(entry.key);
   }
+  warnOfLargeRevision(keys.reduce((sum, key) => sum + eventBytesOf(key, null), 0));
   const result = { dry_run: true, deleted: keys.length, keys: keys.map((key) => jsonBytes("key", key)) };
   context.output.result(result, () => `${[`would delete ${keys.length} keys`, ...keys.map(escapeBytes)].join("\n")}\n`);
 }

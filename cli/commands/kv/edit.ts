@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvCommand } from "./hints.ts";
+import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { parseKey } from "../../input/key_encoding.ts";
@@ -44,6 +45,7 @@ export async function edit(request: RequestOf<"kv edit">, context: Context): Pro
         "PRECONDITION_FAILED",
         `Cannot save ${escapeBytes(key)}: another client changed it while it was being edited`,
       );
+    warnOfLargeRevision(eventBytesOf(key, value.length));
     context.output.confirmation({ changed: true, revision }, `ok rev=${revision}`);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;

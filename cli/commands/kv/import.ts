@@ -38,6 +38,7 @@ import {
   underPrefix,
   unseparatedPrefix,
 } from "./import_source.ts";
+import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { noDeletions, reportOmittedNames } from "./omitted_names.ts";
 import type { Change } from "./changes.ts";
 import type { RequestOf } from "../index.ts";
@@ -132,6 +133,7 @@ async function showDryRun(
   const title = `would import ${pairs.length - locks} keys from ${form}`;
   if (locks > 0) output.note(`would skip ${locks} keys of locks`);
   warnOfLeaseIds(keysEndingInLease(writes), context);
+  warnOfLargeValues(writes);
   if (plan instanceof ProaError) {
     const lines = [title, ...first.map(escapeBytes), ...(pairs.length > shownMax ? ["…"] : [])];
     output.result({ ...fields, compared: false }, () => `${lines.join("\n")}\n`);
@@ -255,10 +257,16 @@ async function write(client: Client, run: readonly Item[], form: ImportFormat, p
   for (const { revision } of results) progress.revision = Math.max(progress.revision ?? 0, revision);
   const written = items.filter((_, at) => results[at]?.status === "ok");
   for (const { dropped } of written) if (dropped !== null) progress.dropped[dropped]++;
+  warnOfLargeValues(written);
   for (const key of keysEndingInLease(written)) progress.endingInLease.push(key);
   progress.suspect ??= written.find((item) => mayBeLockEntry(item, form))?.command.key;
   progress.imported += written.length;
   progress.skipped += run.length - written.length;
+}
+
+/** Each put of an import is a revision of its own. */
+function warnOfLargeValues(pairs: readonly Pair[]): void {
+  for (const { command } of pairs) warnOfLargeRevision(eventBytesOf(command.key, command.value.length));
 }
 
 /** The maximum number of attempts for a put whose outcome is unknown. A retry writes the same value, so it is safe. */

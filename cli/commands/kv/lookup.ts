@@ -13,10 +13,14 @@ const slash = "/".charCodeAt(0);
 const lookupTimeoutMs = 1000;
 
 /** Null if `read` fails or is slow. A command may need several lookups, so each gets a share of what is left of --timeout. */
-export function lookUp<T>(read: (client: HttpClient) => Promise<T>, context: Context): Promise<T | null> {
+export function lookUp<T>(
+  read: (client: HttpClient) => Promise<T>,
+  context: Context,
+  limitMs = lookupTimeoutMs,
+): Promise<T | null> {
   const now = performance.now();
-  const budgetMs = context.globals.timeoutMs === null ? lookupTimeoutMs : (context.deadline - now) / 4;
-  return read(clientOf(context, { deadline: now + Math.min(lookupTimeoutMs, budgetMs) })).catch(nullIfFailed);
+  const budgetMs = context.globals.timeoutMs === null ? limitMs : (context.deadline - now) / 4;
+  return read(clientOf(context, { deadline: now + Math.min(limitMs, budgetMs) })).catch(nullIfFailed);
 }
 
 /**

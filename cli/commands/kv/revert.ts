@@ -8,6 +8,7 @@ import { err, warn } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { printChanges } from "./changes.ts";
 import { kvCommand, typedKey } from "./hints.ts";
+import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { rangeFromOptions } from "./range.ts";
 import { chosenRevision } from "./revision_at.ts";
 import { confirmEveryKey, isInteractive, printUndo } from "./undo.ts";
@@ -15,7 +16,14 @@ import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import type { RequestOf } from "../index.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
-import { differences, revert } from "../../../src/client/keys/revert.ts";
+import {
+  type Difference,
+  differences,
+  fitsOneRevision,
+  revert,
+  revertBytesOf,
+} from "../../../src/client/keys/revert.ts";
+import { revertStoreOf } from "../../../src/client/keys/revert_store.ts";
 import { type HintPart, ProaError, type SuggestedCommand, nullIfFailed, proa } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
@@ -61,7 +69,7 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   if (request.dryRun) {
     const reverse = { from: span.until, until: span.from };
     const reverseChanges = differences(client, selection, reverse, { leases: true, locks: false });
-    await printChanges(reverseChanges, { output, fields: { dry_run: true, ...span } });
+    await printChanges(withSizeWarnings(reverseChanges), { output, fields: { dry_run: true, ...span } });
     return;
   }
   const isEverything = selection.start.length === 0 && !("end" in selection) && request.until === undefined;
@@ -72,12 +80,18 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   const skipped: object[] = [];
   let leaseHint: readonly HintPart[] = [];
   const changes = differences(client, selection, span, { leases: true });
+  /** The size of the watch events of each revision that the revert has made. */
+  const eventBytes = new Map<number, number>();
+  const size = { isSplit: false };
   const onTooLarge = (): void => {
+    size.isSplit = true;
     if (isInteractive(context))
       output.note("the revert is too large for one revision, so readers will see it in parts");
   };
   try {
-    for await (const { key, outcome } of revert(client, changes, onTooLarge)) {
+    for await (const { key, outcome, write } of revert(revertStoreOf(client), changes, onTooLarge)) {
+      if (write !== undefined)
+        eventBytes.set(write.revision, (eventBytes.get(write.revision) ?? 0) + eventBytesOf(key, write.valueBytes));
       if (outcome === "restored" || outcome === "deleted" || outcome === "unchanged") counts[outcome]++;
       else {
         skipped.push({ ...jsonBytes("key", key), reason: outcome });
@@ -87,24 +101,47 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
     }
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    if (error.code === "FORBIDDEN" && (await client.revision()) === before) throw error; // keeps its hint
+    const isRefused = error.code === "FORBIDDEN" || error.code === "PRECONDITION_FAILED";
+    if (isRefused && (!size.isSplit || (await client.revision()) === before)) throw error; // keeps its hint
     const hint = ["some keys may be reverted already; to continue: ", kvCommand("revert", request, spanOptions)];
     throw error.with({ hint, applied: "unknown" });
   }
-  const revision = await client.revision();
-  const isChanged = counts.restored + counts.deleted > 0;
+  const revisions = [...eventBytes.keys()].sort((a, b) => a - b);
+  const [first] = revisions;
+  const revision = revisions.at(-1) ?? (await client.revision());
+  const isChanged = first !== undefined;
+  if (revisions.length > 1) warn(`the revert was too large for one revision, and took ${revisions.length} revisions`);
+  warnOfLargeRevision([...eventBytes.values()].reduce((largest, bytes) => Math.max(largest, bytes), 0));
   output.confirmation(
-    { ...span, ...counts, skipped, revision },
+    { ...span, ...counts, skipped, revision, revisions: revisions.length > 1 ? revisions.length : undefined },
     `restored ${counts.restored} keys, deleted ${counts.deleted} rev=${revision}`,
   );
   if (isChanged)
-    printUndo(request, { from: before, until: revision, isUnrestricted: isEverything && counts.deleted > 0 }, context);
+    printUndo(
+      request,
+      { from: first - 1, until: revision, isUnrestricted: isEverything && counts.deleted > 0 },
+      context,
+    );
   if (skipped.length === 0) return;
   const subject = skipped.length === 1 ? "1 key was" : `${skipped.length} keys were`;
   throw new ProaError("PRECONDITION_FAILED", `${subject} not reverted`, {
     hint: [...leaseHint, "to see the remaining differences: ", kvCommand("diff", request, ["--rev", span.from])],
     applied: isChanged ? "yes" : "no",
   });
+}
+
+/** Passes on the changes of a dry run, whose `after` is the state to restore, and then warns as the revert would. */
+async function* withSizeWarnings(changes: AsyncIterable<Difference>): AsyncGenerator<Difference, void, void> {
+  const size = { keys: 0, bytes: 0, eventBytes: 0 };
+  for await (const change of changes) {
+    const valueBytes = change.after?.value.length ?? null;
+    size.keys++;
+    size.bytes += revertBytesOf(change.key, valueBytes ?? 0);
+    size.eventBytes += eventBytesOf(change.key, valueBytes);
+    yield change;
+  }
+  if (fitsOneRevision(size)) warnOfLargeRevision(size.eventBytes);
+  else warn("the revert is too large for one revision, and would take several revisions");
 }
 
 /** A revert cannot know how long the key should live, and a key without its lease would never expire. */

@@ -6,12 +6,14 @@ import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { lineWords, type LineWords } from "../../input/line_words.ts";
 import { readText } from "../../input/text_file.ts";
 import type { RequestOf } from "../index.ts";
+import { deletedRangeOf, deletionBytesOf, eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { coversEveryKey, printUndo } from "./undo.ts";
 import { repeatedName } from "../../input/json_names.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { successor } from "../../../src/lib/key_order.ts";
 import { linesOf } from "../../../src/lib/text_encoding.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { quotable, quotedValue, withoutCredentials } from "../../../src/lib/secrets.ts";
@@ -30,6 +32,7 @@ export async function txn({ file, must, requestId }: RequestOf<"kv txn">, contex
   const operations = (outcome.succeeded ? body.then : body.else) ?? [];
   if (results.some((result, at) => result.op === "del" && result.deleted > 0 && selectsEveryKey(operations[at])))
     printUndo({ prefix: "" }, { from: revision - 1, until: revision, isUnrestricted: true }, context);
+  warnOfLargeRevision(await writtenBytesOf(operations, outcome, context));
   if (!must || outcome.succeeded) return;
   throw new ProaError("PRECONDITION_FAILED", "A comparison failed, so the transaction ran its else branch", {
     applied: "yes",
@@ -39,10 +42,27 @@ export async function txn({ file, must, requestId }: RequestOf<"kv txn">, contex
 }
 
 function selectsEveryKey(operation: unknown): boolean {
-  if (!isRecord(operation)) return false;
-  const start = bytesOfJson("start", operation);
-  if (start !== null) return coversEveryKey({ start, end: bytesOfJson("end", operation) });
-  return bytesOfJson("prefix", operation)?.length === 0;
+  const range = deletedRangeOf(operation);
+  return range !== null && coversEveryKey(range);
+}
+
+/** The size of the watch events of the `operations` that ran. */
+async function writtenBytesOf(
+  operations: readonly unknown[],
+  { revision, results }: Json<"txnResult">,
+  context: Context,
+): Promise<number> {
+  let bytes = 0;
+  for (const [at, result] of results.entries()) {
+    const operation = operations[at];
+    if (!isRecord(operation)) continue;
+    const key = bytesOfJson("key", operation) ?? new Uint8Array();
+    if (result.op === "put") bytes += eventBytesOf(key, bytesOfJson("value", operation)?.length ?? 0);
+    if (result.op !== "del") continue;
+    const range = deletedRangeOf(operation) ?? { start: key, end: successor(key) };
+    bytes += await deletionBytesOf({ range, deleted: result.deleted, revision }, context);
+  }
+  return bytes;
 }
 
 function jsonOf(text: string): unknown {

@@ -2,11 +2,11 @@
 import { displayKey } from "../../lib/key_text.ts";
 import { parseRequestId, validateKeyLength } from "../../wire/mod.ts";
 import { checkedRevision, checkFields, isCondition, shapes, typeName, wrongType } from "../arguments.ts";
-import type { CallOptions, SizeOptions } from "../calls.ts";
+import type { CallOptions } from "../calls.ts";
 import type { KeyStore } from "../keys/key_store.ts";
-import type { Txn, TxnOutcome } from "../keys/txn.ts";
 import { bytesOf } from "../keys/key_value.ts";
-import { differences, revert, type RevertStore } from "../keys/revert.ts";
+import { differences, revert } from "../keys/revert.ts";
+import { type RevertClient, revertStoreOf } from "../keys/revert_store.ts";
 import { invalidCall, requireValid } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { jsonText, ValidationError } from "../views/codec.ts";
@@ -45,8 +45,11 @@ export interface ApplyResult {
   readonly deleted: readonly string[];
   /** Names of the object that were not written, because the stored key has a lease or belongs to a lock. */
   readonly skipped: readonly string[];
-  /** Reverts the changes in one revision. It skips the keys that were written since, and returns their names. */
-  undo(options?: CallOptions): Promise<{ readonly skipped: readonly string[] }>;
+  /**
+   * Reverts the changes in one revision. It skips the keys that were written since, and returns their names. If the old values
+   * exceed one request, it takes several revisions, and only then the result has their number in `revisions`.
+   */
+  undo(options?: CallOptions): Promise<{ readonly skipped: readonly string[]; readonly revisions?: number }>;
 }
 
 /** An apply that changed nothing, because keys have changed after `ifRevision`. */
@@ -60,8 +63,7 @@ export interface ApplyConflict {
 }
 
 /** The calls of an apply and of its undo. */
-type ApplyClient = ApplyPorts["store"] &
-  Pick<KeyStore, "get" | "put" | "scan"> & { txn(txn: Txn, options: CallOptions & SizeOptions): Promise<TxnOutcome> };
+type ApplyClient = ApplyPorts["store"] & RevertClient & Pick<KeyStore, "scan">;
 
 /** What a view needs to apply its values. */
 export interface Applier {
@@ -102,9 +104,11 @@ export async function applyObject(
   return {
     ...{ ok: true, revision, added: names("added"), changed: names("changed"), deleted: names("deleted") },
     skipped: skipped.map(({ key }) => nameOf(key)).sort(),
-    undo: async (limits = {}) => ({
-      skipped: hasWritten ? (await undoRevision(client, { prefix, revision }, limits)).map(nameOf) : [],
-    }),
+    async undo(limits = {}) {
+      if (!hasWritten) return { skipped: [] };
+      const { skipped: keys, revisions } = await undoRevision(client, { prefix, revision }, limits);
+      return { skipped: keys.map(nameOf), ...(revisions > 1 && { revisions }) };
+    },
   };
 }
 
@@ -149,23 +153,23 @@ function valueOf(key: Uint8Array, value: unknown): Uint8Array {
   return bytesOf(text.startsWith('"') ? String(JSON.parse(text)) : text); // a Date or a URL is stored as its text
 }
 
-/** Returns the keys that it has skipped. */
+/** Returns the keys that it has skipped, and the number of revisions that it has taken. */
 async function undoRevision(
   client: ApplyClient,
   { prefix, revision }: { readonly prefix: string; readonly revision: number },
   options: CallOptions,
-): Promise<readonly Uint8Array[]> {
+): Promise<{ readonly skipped: readonly Uint8Array[]; readonly revisions: number }> {
   checkFields(options, shapes.call, "undo options", isCondition);
   const limits = { timeoutMs: options.timeoutMs, signal: options.signal };
-  const store: RevertStore & Pick<KeyStore, "scan"> = {
-    get: (key) => client.get(key, limits),
-    put: (key, value, put) => client.put(key, value, { ...put, ...limits }),
-    txn: (txn, size) => client.txn(txn, { ...size, ...limits }),
+  const store: Pick<KeyStore, "scan"> = {
     scan: (selection, read) => client.scan(selection, { ...read, ...limits }),
   };
   const skipped: Uint8Array[] = [];
   const changes = differences(store, { prefix }, { from: revision - 1, until: revision });
-  for await (const { key, outcome } of revert(store, changes))
-    if (outcome !== "restored" && outcome !== "deleted" && outcome !== "unchanged") skipped.push(key);
-  return skipped;
+  const revisions = new Set<number>();
+  for await (const { key, outcome, write } of revert(revertStoreOf(client, limits), changes)) {
+    if (write !== undefined) revisions.add(write.revision);
+    else if (outcome !== "unchanged") skipped.push(key);
+  }
+  return { skipped, revisions: revisions.size };
 }

@@ -107,7 +107,14 @@ function Progress({ revert }: { readonly revert: Revert }): JSX.Element {
     case "running":
       return <p class="dim">Reverting…{counted(revert.keyCount)}</p>;
     case "done":
-      return <OutcomeList outcomes={revert.outcomes} tense="done" />;
+      return (
+        <>
+          <OutcomeList outcomes={revert.outcomes} tense="done" />
+          {revert.revisionCount > 1 && (
+            <p class="warning">It took {plural(revert.revisionCount, "revision")}, so programs saw it in parts.</p>
+          )}
+        </>
+      );
     case "failed": {
       const state = revert.hasStarted ? "Some keys may be reverted already." : "Nothing was changed.";
       const retry = revert.hasStarted ? " Revert the revision again to continue." : "";

@@ -9,6 +9,7 @@ import {
   revertBytesOf,
   type RevertOutcome,
 } from "../../client/keys/revert.ts";
+import { NotAppliedError } from "../../client/outcomes.ts";
 import * as api from "./api.ts";
 import { type Bytes, fromUint8Array } from "./bytes.ts";
 import type { Scope } from "./change_feed.ts";
@@ -31,7 +32,7 @@ type Step =
       readonly isSplit: boolean;
     }
   | { readonly step: "running"; readonly keyCount: number }
-  | { readonly step: "done"; readonly outcomes: Outcomes }
+  | { readonly step: "done"; readonly outcomes: Outcomes; readonly revisionCount: number }
   | { readonly step: "failed"; readonly message: string; readonly hasStarted: boolean; readonly isCompacted: boolean };
 
 interface Target {
@@ -86,6 +87,7 @@ export async function runRevert(preview: Revert & { readonly step: "planned" }):
     if (!preview.isSplit) throw unannouncedSplit;
   };
   const outcomes = new Map(planned);
+  const revisions = new Set<number>();
   let keyCount = 0;
   let hasStarted = false;
   async function* announced(): AsyncGenerator<Difference, void, void> {
@@ -98,11 +100,13 @@ export async function runRevert(preview: Revert & { readonly step: "planned" }):
   advance(target, { step: "running", keyCount });
   addEventListener("beforeunload", askBeforeLeaving);
   try {
-    for await (const { key, outcome } of revert(new HttpRevertStore(target.scope.space), announced(), onTooLarge)) {
+    const store = new HttpRevertStore(target.scope.space);
+    for await (const { key, outcome, write } of revert(store, announced(), onTooLarge)) {
+      if (write !== undefined) revisions.add(write.revision);
       outcomes.set(fromUint8Array(key), outcome);
       keyCount++;
     }
-    advance(target, { step: "done", outcomes });
+    advance(target, { step: "done", outcomes, revisionCount: revisions.size });
   } catch (error) {
     advance(target, error === unannouncedSplit ? { ...preview, isSplit: true } : failureOf(error, hasStarted));
   } finally {
@@ -113,6 +117,8 @@ export async function runRevert(preview: Revert & { readonly step: "planned" }):
 }
 
 function failureOf(error: unknown, hasStarted: boolean): Step {
+  if (error instanceof NotAppliedError)
+    return { step: "failed", message: error.message, hasStarted: false, isCompacted: false };
   const { message, code } = api.asRequestError(error);
   return { step: "failed", message, hasStarted, isCompacted: code === "COMPACTED" };
 }

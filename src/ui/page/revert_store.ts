@@ -58,6 +58,15 @@ export class HttpRevertStore implements RevertStore {
     return exists;
   }
 
+  async endedLeases(ids: readonly number[]): Promise<readonly number[]> {
+    // A lease may have ended since it was checked.
+    this.checkedLeases.clear();
+    this.allLeases = null;
+    const ended: number[] = [];
+    for (const id of ids) if (!(await this.hasLease(id))) ended.push(id);
+    return ended;
+  }
+
   private async listLeases(): Promise<ReadonlySet<number>> {
     const ids = new Set<number>();
     for (let after: number | undefined; ;) {
@@ -70,17 +79,16 @@ export class HttpRevertStore implements RevertStore {
     }
   }
 
-  put(key: Uint8Array, value: Uint8Array, { ifRevision, lease, large }: RevertPut): Promise<{ readonly ok: boolean }> {
+  put(key: Uint8Array, value: Uint8Array, { ifRevision, lease, large }: RevertPut): ReturnType<RevertStore["put"]> {
     const input = { query: { key, lease, large }, body: value.slice(), expected: ifRevision ?? null };
     return this.queued(async () => {
       const response = await api.call("PUT /v1/kv", input, this.options);
       if (!response.ok && response.code === "PRECONDITION_FAILED") return { ok: false };
-      writeResultOf(response, true);
-      return { ok: true };
+      return { ok: true, revision: writeResultOf(response, true).revision };
     });
   }
 
-  txn(txn: RevertTxn, { large }: { readonly large: boolean }): Promise<{ readonly succeeded: boolean }> {
+  txn(txn: RevertTxn, { large }: { readonly large: boolean }): ReturnType<RevertStore["txn"]> {
     return this.queued(async () => {
       const compare = txn.if.map(({ key, modRevision }) => ({
         ...jsonField("key", key),

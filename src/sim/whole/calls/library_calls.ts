@@ -3,6 +3,7 @@ import type { CallOptions, WatchSelection } from "../../../client/calls.ts";
 import type { Client } from "../../../client/client.ts";
 import type { PutOptions } from "../../../client/keys/key_store.ts";
 import { differences, revert } from "../../../client/keys/revert.ts";
+import { revertStoreOf } from "../../../client/keys/revert_store.ts";
 import type { Selection } from "../../../client/keys/selection.ts";
 import type { TxnCondition, TxnStep } from "../../../client/keys/txn.ts";
 import { ProaError } from "../../../lib/errors.ts";
@@ -164,7 +165,9 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     return {
       input: command,
       send: (client) =>
-        Array.fromAsync(revert(client, [{ key: bytes, before: itemFor(before), after: itemFor(after) }])),
+        Array.fromAsync(
+          revert(revertStoreOf(client), [{ key: bytes, before: itemFor(before), after: itemFor(after) }]),
+        ),
       needs: mayRun(command),
       expect(store) {
         const { status } = store.execute(command);
