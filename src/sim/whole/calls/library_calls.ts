@@ -11,11 +11,11 @@ import { keyBytes } from "../../../wire/mod.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
 import { type KeySpan, type Operation, openEnd, spanOf } from "../../workload/operations.ts";
 import type { CommandResponse } from "../../workload/responses.ts";
-import type { Condition } from "../../workload/commands.ts";
+import type { Condition, Transaction } from "../../workload/commands.ts";
 import { type KeyVersion, valueBytes } from "../../workload/versions.ts";
 import { anyUser, mayRun } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
-import type { CallDraw, Draws, Keys, Put } from "./draws.ts";
+import { type CallDraw, chosenLeaseIds, type Draws, type Keys, type Put } from "./draws.ts";
 import {
   type Expectation,
   expectCommand,
@@ -152,27 +152,48 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
       },
     };
   },
-  revert(draw) {
-    const key = draw.key();
-    const [before, after] = [draw.revision(), Infinity].map((at) => draw.store.find(spanOf({ key }), at)[0]?.version);
-    const [bytes, ifRevision] = [keyBytes(key), after?.modRevision ?? 0];
-    const itemFor = (version?: KeyVersion) =>
-      version === undefined ? null : new KeyValue(bytes, valueBytes(version), version);
-    const command =
-      before === undefined
-        ? ({ kind: "delete", key, ifRevision } as const)
-        : ({ ...before, kind: "put", key, ifRevision, ttlMs: 0 } as const);
+  revert: revertOne,
+  "revert of several keys"(draw) {
+    const revision = draw.revision();
+    const changes = [...new Set(draw.mix.keys)].flatMap((key) => {
+      const until = draw.chance(0.3) ? draw.revision() : Infinity;
+      const [before, after] = [revision, until].map((at) => draw.store.find(spanOf({ key }), at)[0]?.version);
+      const lease = before?.lease ?? 0;
+      // A key that was left out must stay so. A missing key can be deleted again, and a chosen lease ID granted again.
+      const isSkippedForGood = after !== undefined || (lease !== 0 && !draw.store.leases.has(lease));
+      return isSkippedForGood && lease < chosenLeaseIds[0] ? [{ key, before, after, lease }] : [];
+    });
+    const txnOf = (some: typeof changes): Transaction => ({
+      kind: "txn",
+      conditions: [],
+      then: some.map(({ key, before }) =>
+        before === undefined
+          ? { kind: "delete", key, ifRevision: null }
+          : { ...before, kind: "put", key, ifRevision: null, ttlMs: 0 },
+      ),
+      else: [],
+    });
+    // The permissions of a user with roles would depend on the keys that each attempt leaves out.
+    if (changes.length < 2 || (draw.session.identity.user ?? "root") !== "root") return revertOne(draw);
+    const differing = changes.map(({ key, before, after }) => ({
+      key: keyBytes(key),
+      before: stateOf(key, before),
+      after: stateOf(key, after),
+    }));
     return {
-      input: command,
-      send: (client) =>
-        Array.fromAsync(
-          revert(revertStoreOf(client), [{ key: bytes, before: itemFor(before), after: itemFor(after) }]),
-        ),
-      needs: mayRun(command),
+      input: txnOf(changes),
+      async send(client) {
+        const results = await Array.fromAsync(revert(revertStoreOf(client), differing));
+        return results.flatMap(({ write }) => write?.revision ?? []);
+      },
+      needs: mayRun(txnOf(changes)),
       expect(store) {
-        const { status } = store.execute(command);
-        if (status === "ok") return [{ outcome: before === undefined ? "deleted" : "restored" }];
-        return [{ outcome: oneOf("unchanged", status === "leaseNotFound" ? "lease_expired" : "conflict") }];
+        const written = changes.filter(
+          ({ key, after, lease }) =>
+            store.keys.get(key)?.modRevision === after?.modRevision && (lease === 0 || store.leases.has(lease)),
+        );
+        if (written.length > 0) store.execute(txnOf(written));
+        return written.map(() => store.revision);
       },
     };
   },
@@ -363,4 +384,31 @@ function stepOf(operation: Operation): TxnStep {
     case "deleteRange":
       return { deleteRange: selectionOf(operation) };
   }
+}
+
+function revertOne(draw: Draws): LibraryCall {
+  const key = draw.key();
+  const [before, after] = [draw.revision(), Infinity].map((at) => draw.store.find(spanOf({ key }), at)[0]?.version);
+  const [bytes, ifRevision] = [keyBytes(key), after?.modRevision ?? 0];
+  const command =
+    before === undefined
+      ? ({ kind: "delete", key, ifRevision } as const)
+      : ({ ...before, kind: "put", key, ifRevision, ttlMs: 0 } as const);
+  return {
+    input: command,
+    send: (client) =>
+      Array.fromAsync(
+        revert(revertStoreOf(client), [{ key: bytes, before: stateOf(key, before), after: stateOf(key, after) }]),
+      ),
+    needs: mayRun(command),
+    expect(store) {
+      const { status } = store.execute(command);
+      if (status === "ok") return [{ outcome: before === undefined ? "deleted" : "restored" }];
+      return [{ outcome: oneOf("unchanged", status === "leaseNotFound" ? "lease_expired" : "conflict") }];
+    },
+  };
+}
+
+function stateOf(key: string, version: KeyVersion | undefined): KeyValue | null {
+  return version === undefined ? null : new KeyValue(keyBytes(key), valueBytes(version), version);
 }
