@@ -8,7 +8,6 @@ import { windowsPath } from "../input/escaped_field.ts";
 import type { Line } from "../input/line_reader.ts";
 import { utf8Text } from "../../src/lib/key_text.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
-import { withoutCredentials } from "../../src/lib/secrets.ts";
 
 export const envName = /^[A-Za-z_][A-Za-z0-9_.-]*$/;
 const assignment = /^\s*(?:export\s+)?(\w[\w.-]*)\s*=([ \t]*)(.*)$/s;
@@ -84,7 +83,7 @@ export class EnvReader {
     if (text.startsWith('"') && windowsPath.test(content))
       throw badLine(
         line,
-        `${withoutCredentials(content)} is a Windows path, whose backslashes would be escapes`,
+        "the value begins like a Windows path, whose backslashes would be escapes",
         "put single quotes around it",
       );
     if (rest !== "" && !rest.startsWith("#")) throw badLine(line, "text follows the quote that closes the value");

@@ -38,7 +38,7 @@ function tokensOf(text: string): readonly Token[] | JsonSyntaxError {
   } catch (error) {
     if (error instanceof RangeError) return { line: 1, reason: "it is nested too deeply" };
     if (!(error instanceof Error && "line" in error && "column" in error)) throw error;
-    const cause = jsonProblemOf(error);
+    const cause = jsonProblemOf(error).replace(/ '.*/s, ""); // the parser quotes the unexpected text
     return { line: Number(error.line), reason: `it is not JSON: ${cause} at column ${Number(error.column)}` };
   }
 }

@@ -2,7 +2,7 @@
  * Extracts keys and values from the JSON of other tools: a ConfigMap or Secret of kubectl, or the output of etcdctl 2.
  */
 import { proa } from "../../src/lib/errors.ts";
-import { badLine, type Gap } from "./pair.ts";
+import { badLine, QuotingError, type Gap } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { quotedValue } from "../../src/lib/secrets.ts";
 
@@ -26,7 +26,10 @@ export function wrappedRecords(value: Fields, line: number): readonly Fields[] |
     errorResponses.includes(Object.keys(value).sort().join()) &&
     typeof (value["code"] ?? value["errorCode"]) === "number"
   )
-    throw badLine(line, `it is an error response: ${quotedValue(value["message"])}`, fromJsonHint);
+    throw new QuotingError(
+      badLine(line, "it is an error response", fromJsonHint),
+      badLine(line, `it is an error response: ${quotedValue(value["message"])}`, fromJsonHint),
+    );
   return null;
 }
 
@@ -61,11 +64,7 @@ function kubernetesRecords(value: Fields, line: number): readonly Fields[] {
     throw badLine(line, `it is a list of ${items.length} objects, whose keys may collide`, hint);
   }
   if (kind !== "ConfigMap" && kind !== "Secret")
-    throw badLine(
-      line,
-      `it is a Kubernetes object of the kind ${String(kind)}, and not a ConfigMap or Secret`,
-      fromJsonHint,
-    );
+    throw badLine(line, "it is a Kubernetes object, but not a ConfigMap or Secret", fromJsonHint);
   if (kind === "ConfigMap")
     return [...membersOf(value["data"], "value"), ...membersOf(value["binaryData"], "value_b64")];
   // As in Kubernetes, stringData overrides data.

@@ -5,7 +5,7 @@ import { isNamedByLease, lockApiOf } from "../../src/client/leases/lock_entries.
 import { type Hint, proa, ProaError } from "../../src/lib/errors.ts";
 import { keyText, type PutCommand } from "../../src/wire/mod.ts";
 import { warn } from "../output/output.ts";
-import { quotedValue } from "../../src/lib/secrets.ts";
+import { quotedValue, withoutCredentials } from "../../src/lib/secrets.ts";
 
 export interface Pair {
   /** The line on which it begins, from 1; 0 if the format has no line for it. */
@@ -39,8 +39,11 @@ export function isKnownField(name: string): boolean {
 /** Converts a record with the fields of `kv batch` to a pair. Throws USAGE. */
 export function pairOf(fields: Fields, line: number): Pair {
   const { op = "put", lease, ...put } = fields;
-  if (op !== "put")
-    throw badLine(line, `its op is ${quotedValue(op)}, and only puts are imported`, [proa`kv batch`, " runs it"]);
+  if (op !== "put") {
+    const errorOf = (subject: string): ProaError =>
+      badLine(line, `its op is ${subject}, and only puts are imported`, [proa`kv batch`, " runs it"]);
+    throw new QuotingError(errorOf('not "put"'), errorOf(quotedValue(op)));
+  }
   const unknown = Object.keys(put).find((name) => !isKnownField(name));
   if (unknown !== undefined) {
     throw badLine(
@@ -79,29 +82,41 @@ function commandOf(put: Fields, line: number): PutCommand {
     return putCommandOf(put, warn);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    throw badLine(line, line === 0 ? `${JSON.stringify(put["key"])}: ${error.problem}` : error.problem);
+    const errorOf = (problem: string): ProaError =>
+      badLine(line, line === 0 ? `${JSON.stringify(put["key"])}: ${problem}` : problem);
+    // An unquoted separator moves the end of a value into the next column.
+    const discreet = [put["ttl"], put["if_rev"]].reduce<string>(
+      (problem, given) => problem.replace(` is ${quotedValue(given)}, not `, " is not "),
+      error.problem,
+    );
+    throw new QuotingError(errorOf(discreet), errorOf(error.problem));
   }
 }
 
-/** Why a line cannot be imported. `reason` and `hint` may quote the input. */
+/**
+ * Why a line cannot be imported. `reason` and `hint` may quote a name of the input, but a value only in a
+ * {@link QuotingError}.
+ */
 export function badLine(line: number, reason: string, hint: Hint = "see proa help kv import"): ProaError {
-  return new ProaError("USAGE", `Cannot import${line === 0 ? "" : ` line ${line}`}: ${escapeControls(reason)}`, {
-    hint: [hint].flat().map((part) => (typeof part === "string" ? escapeControls(part) : part)),
+  const shown = (text: string): string => escapeControls(withoutCredentials(text));
+  return new ProaError("USAGE", `Cannot import${line === 0 ? "" : ` line ${line}`}: ${shown(reason)}`, {
+    hint: [hint].flat().map((part) => (typeof part === "string" ? shown(part) : part)),
   });
 }
 
-/** An error that quotes a part of the input, which may be a secret. */
+/** An error about a part of the input that may be a secret. Its own message does not quote that part. */
 export class QuotingError extends ProaError {
   constructor(
     { code, message, detail }: ProaError,
-    /** The same error without the quotation. */
-    readonly discreet: ProaError,
+    /** The same error with the quotation, for `kv apply --values`. */
+    readonly quoting: ProaError,
   ) {
     super(code, message, detail);
   }
 }
 
-/** The first ten items, for a message. */
+/** The first ten items, for a message. A name may be a URL with a password. */
 export function shortList(items: readonly (string | number)[]): string {
-  return items.slice(0, 10).join(", ") + (items.length > 10 ? ", …" : "");
+  const shown = items.slice(0, 10).map((item) => withoutCredentials(String(item)));
+  return shown.join(", ") + (items.length > 10 ? ", …" : "");
 }

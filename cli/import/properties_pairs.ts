@@ -21,7 +21,7 @@ export function readProperties(text: string, wanted: string | undefined): FlatDo
     if (/\\u(?![0-9a-fA-F]{4})/.test(text.slice(start, end).replaceAll("\\\\", "")))
       throw badLine(line, "\\u must be followed by four hexadecimal digits", "write a backslash twice");
     if ((documentOf.get(node.key) ?? document) !== document)
-      throw badLine(line, `a later document, after #---, sets ${node.key} again`, "select one with --document NUMBER");
+      throw badLine(line, "a later document, after #---, sets its key again", "select one with --document NUMBER");
     documentOf.set(node.key, document);
     pairs.push(pairOf({ key: node.key, value: node.value }, line));
   }

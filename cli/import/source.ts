@@ -4,7 +4,7 @@ import { formatOfFileName, isIniOrToml, isJson } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import { JsonSource } from "./json_pairs.ts";
 import { LeaseMarks } from "./lease_marks.ts";
-import { badLine, type Gap, type Pair, QuotingError } from "./pair.ts";
+import { badLine, type Gap, type Pair, QuotingError, shortList } from "./pair.ts";
 import {
   indexColumnCount,
   layoutOf,
@@ -90,7 +90,7 @@ function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): 
   return {
     form: layout.separator === "\t" ? "tsv" : "csv",
     titleLines: layout.headerLine - 1,
-    notes: ignored.length === 0 ? [] : [`ignored columns: ${ignored.map(withoutCredentials).join(", ")}`],
+    notes: ignored.length === 0 ? [] : [`ignored columns: ${shortList(ignored)}`],
     get partial() {
       return partial;
     },
@@ -140,9 +140,12 @@ function noKeyColumnError(
       ? `a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between`
       : `select the columns, as in --key-column ${quoteWord(key)} --value-column ${quoteWord(value)}`;
   const hint = [`it begins with ${JSON.stringify(shown)}; ${suggestion}; `, ...addHeaderHint];
-  const reason = `the table has no column called ${withoutCredentials(keyColumn)}`;
-  const discreet = badLine(line, reason, "add a header such as key,value, or pass --key-column and --value-column");
-  return new QuotingError(badLine(line, reason, hint), discreet);
+  const reason = `the table has no column called ${keyColumn}`;
+  const discreet = badLine(line, reason, [
+    "select the columns with --key-column and --value-column; ",
+    ...addHeaderHint,
+  ]);
+  return new QuotingError(discreet, badLine(line, reason, hint));
 }
 
 function unknownFormatError({ first, line }: FirstLine): ProaError {
@@ -152,7 +155,7 @@ function unknownFormatError({ first, line }: FirstLine): ProaError {
     ...addHeaderHint,
   ];
   const reason = "it is not a JSON object, a table header or NAME=VALUE";
-  return new QuotingError(badLine(line, `${reason}: ${quotable(shown)}`, hint), badLine(line, reason, hint));
+  return new QuotingError(badLine(line, reason, hint), badLine(line, `${reason}: ${quotable(shown)}`, hint));
 }
 
 /** Returns enough of the start of `chunks` to detect the format, and the complete input. */

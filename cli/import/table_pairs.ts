@@ -1,7 +1,7 @@
 /** Reads keys and values from a CSV or TSV table, row by row. Every cell is treated as text. */
 import { pipeline, Readable } from "node:stream";
 import { CsvError, Parser, type Options } from "csv-parse";
-import { badLine, QuotingError, isKnownField, knownFields, pairOf, type Gap, type Pair } from "./pair.ts";
+import { badLine, QuotingError, isKnownField, knownFields, pairOf, shortList, type Gap, type Pair } from "./pair.ts";
 import { indexColumnCount, nameOf, type TableLayout } from "./table_layout.ts";
 import { quotedValue } from "../../src/lib/secrets.ts";
 
@@ -105,16 +105,19 @@ function checkColumns(columns: readonly string[], line: number): void {
   const repeated = columns.find((name, at) => isKnownField(name) && columns.indexOf(name) !== at);
   if (repeated !== undefined) throw badLine(line, `the column ${repeated} appears twice`, hint);
   if (columns.some((name) => name === "value" || name === "value_b64")) return;
-  const others = ignoredColumns(columns).join(", ").replace("(value)", "value");
-  throw badLine(line, "it has no value column", others === "" ? hint : `--value-column selects one of ${others}`);
+  const others = shortList(ignoredColumns(columns)).replace("(value)", "value");
+  const error = badLine(line, "it has no value column", hint);
+  if (others === "") throw error;
+  // In a table without a header, this line is the row of a setting named key.
+  throw new QuotingError(error, badLine(line, "it has no value column", `--value-column selects one of ${others}`));
 }
 
 const quotesHint = "end a quoted field with a quote, and double any quotes inside it";
 
-function reasonOf({ code, message }: CsvError): string {
+function reasonOf({ code }: CsvError): string {
   if (code === "CSV_QUOTE_NOT_CLOSED") return "a quote is not closed at the end of the file";
   if (code === "CSV_MAX_RECORD_SIZE") return `the row has more than ${rowBytesMax} bytes, or a quote is not closed`;
-  return code.includes("QUOTE") ? "text follows the quote that closes a field" : message;
+  return code.includes("QUOTE") ? "text follows the quote that closes a field" : `it is not a valid row (${code})`;
 }
 
 function pairOfRow(record: readonly string[], columns: readonly string[], line: number): Pair {
@@ -125,7 +128,7 @@ function pairOfRow(record: readonly string[], columns: readonly string[], line: 
     if (column === "" && cell !== "" && at >= indexColumns) {
       const errorOf = (subject: string) =>
         badLine(line, `${subject} has no column in the header`, "put quotes around a field with separators in it");
-      throw new QuotingError(errorOf(quotedValue(cell)), errorOf(`cell ${at + 1}`));
+      throw new QuotingError(errorOf(`cell ${at + 1}`), errorOf(quotedValue(cell)));
     }
     if (!isKnownField(column)) continue;
     if (cell !== "" || isContent(column, record, columns)) fields[column] = parseCell(column, cell);

@@ -22,7 +22,7 @@ export function readToml(text: string): FlatDocument {
     if (precise !== undefined && all.length > 1)
       throw badLine(
         text.slice(0, text.indexOf(precise)).split("\n").length,
-        `the times ${all.join(" and ")} differ by less than a millisecond`,
+        "its time and another time differ by less than a millisecond",
         "put quotes around them",
       );
     return precise ?? date.toISOString().replace(".000", "");

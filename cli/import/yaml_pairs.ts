@@ -15,7 +15,6 @@ import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, QuotingError, shortList } from "./pair.ts";
 import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
-import { withoutCredentials } from "../../src/lib/secrets.ts";
 
 /** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. `wanted` is the value of --document. Throws USAGE. */
 export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatDocument {
@@ -41,19 +40,34 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   return { pairs, nulls: [], partial: wrappedGap(object, first) };
 }
 
-const quoteHint = "put single quotes around a value with special characters; --values shows the text";
+const quoteHint = "put single quotes around a value with special characters";
 
-/** The parser's messages with these codes can quote the input. */
-const quotingProblems: Partial<Record<YAMLError["code"], string>> = {
+/** The parser's messages with these codes are fixed texts. Any other message can quote the input. */
+const fixedMessages: readonly YAMLError["code"][] = [
+  "BAD_INDENT",
+  "BLOCK_AS_IMPLICIT_KEY",
+  "BLOCK_IN_FLOW",
+  "KEY_OVER_1024_CHARS",
+  "MISSING_CHAR",
+  "MULTILINE_IMPLICIT_KEY",
+  "RESOURCE_EXHAUSTION",
+  "TAB_AS_INDENT",
+];
+
+const problems: Partial<Record<YAMLError["code"], string>> = {
   TAG_RESOLVE_FAILED: "an unknown tag, or a value that does not fit its tag",
-  UNEXPECTED_TOKEN: "unexpected characters",
   BAD_DQ_ESCAPE: "an invalid escape sequence",
+  BAD_DIRECTIVE: "an invalid directive",
+  BAD_SCALAR_START: "a value begins with a reserved character",
 };
 
 function invalidYaml(line: number, { code, message }: YAMLError): ProaError {
-  const error = badLine(line, `invalid YAML: ${withoutCredentials(message)}`);
-  const problem = quotingProblems[code];
-  return problem === undefined ? error : new QuotingError(error, badLine(line, `invalid YAML: ${problem}`, quoteHint));
+  const error = badLine(line, `invalid YAML: ${message}`);
+  if (fixedMessages.includes(code)) return error;
+  return new QuotingError(
+    badLine(line, `invalid YAML: ${problems[code] ?? "unexpected characters"}`, quoteHint),
+    error,
+  );
 }
 
 function hasContent({ contents, errors, warnings }: Document.Parsed): boolean {
@@ -103,8 +117,8 @@ function checkReferences(document: Document, lineAt: (offset?: number) => number
       if (target === undefined || ancestors.includes(target)) {
         const reason = target === undefined ? "has no anchor above it" : "is inside its own anchor";
         const line = lineAt(alias.range?.[0]);
-        const error = badLine(line, `the alias *${withoutCredentials(alias.source)} ${reason}`);
-        throw new QuotingError(error, badLine(line, `an alias ${reason}`, quoteHint));
+        const error = badLine(line, `the alias *${alias.source} ${reason}`);
+        throw new QuotingError(badLine(line, `an alias ${reason}`, quoteHint), error);
       }
       targets.set(alias, target);
     },

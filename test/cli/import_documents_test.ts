@@ -50,8 +50,8 @@ test("an error in a nested document gives its line", async () => {
     ["a.yaml", "a/b: 1\na:\n  b: 2", 'line 3: two entries give the key "a/b"'],
     ["a.toml", '"a/b" = 1\n[a]\nb = 2', 'line 3: two entries give the key "a/b"'],
     ["a.yaml", "# hosts\n- a\n- b", "line 2: the top level must be a mapping"],
-    ["a.yaml", "a: 1\nb: *c", "line 2: the alias *c has no anchor"],
-    ["a.yaml", "a: &a\n  b: *a", "line 2: the alias *a is inside its own anchor"],
+    ["a.yaml", "a: 1\nb: *c", "line 2: an alias has no anchor"],
+    ["a.yaml", "a: &a\n  b: *a", "line 2: an alias is inside its own anchor"],
     ["a.yaml", "a: 1\nb: !!set {x}", "line 2: sets are not supported"],
     ["a.yaml", "a: 1\nb:\n  <<: 1", "line 3: "],
   ] as const)
@@ -101,9 +101,9 @@ test("a table may have the index column of pandas or R", async () => {
         "b=007",
       ]);
   }
-  expect(await importedFrom(",x,y\na,1,2\n", "csv")).toMatch(/line 1: .*--key-column '' --value-column x/);
+  expect(await importedFrom(",x,y\na,1,2\n", "csv")).toMatch(/line 1: .*--key-column and --value-column/);
   expect(await importedFrom("\n,x,y,\na,1,2,\n", null, { keyColumn: "", valueColumn: "y" })).toEqual(["csv", "a=2"]);
-  expect(await importedFrom("key,value\n1,12,5\n")).toContain('line 2: "5" has no column');
+  expect(await importedFrom("key,value\n1,12,5\n")).toContain("line 2: cell 3 has no column");
   expect(await importedFrom('"key","value"\n"1","12"\n')).toEqual(["csv", "1=12"]);
 });
 
@@ -112,7 +112,7 @@ test("an error in a table gives the first line of its row", async () => {
     const read = (rows: string): ReturnType<typeof importedFrom> =>
       importedFrom(`key,value\na,"1\n2"\n${rows}`.replaceAll("\n", end));
     expect(await read('b,"open\nc,3\nd,4\n')).toContain("line 4: a quote is not closed");
-    expect(await read("b,1,2\n")).toContain('line 4: "2" has no column');
+    expect(await read("b,1,2\n")).toContain("line 4: cell 3 has no column");
     expect(await read('b,"1" x\n')).toContain("line 4: text follows the quote");
   }
 });

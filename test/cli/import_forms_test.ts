@@ -76,7 +76,7 @@ test("CSV cells are text, and quoted cells may contain separators, quotes, space
     "line 3: text follows the quote that closes a field",
   );
   expect(await importedFrom('key;value\na;"1\n')).toContain("a quote is not closed at the end");
-  expect(await importedFrom("key,value\na,12,5\n")).toContain('line 2: "5" has no column in the header');
+  expect(await importedFrom("key,value\na,12,5\n")).toContain("line 2: cell 3 has no column in the header");
 });
 
 test("unknown fields, columns and formats are rejected with a specific error", async () => {
@@ -89,9 +89,9 @@ test("unknown fields, columns and formats are rejected with a specific error", a
     ["name;wert\na;1", null, "it is not a JSON object, a table header or NAME=VALUE"],
     ["name;wert\na;1", "csv", "line 1: the table has no column called key"],
     ["put\ta\t1", null, "proa kv batch runs such lines"],
-    ['{"op":"del","key":"a"}', null, 'its op is "del", and only puts are imported'],
+    ['{"op":"del","key":"a"}', null, 'its op is not "put", and only puts are imported'],
     ['{"key":"caf\\udce9","value":"1"}', null, "line 1: key has an unpaired surrogate"],
-    ['{"key":"a","value":"1","ttl":"soon"}', null, 'ttl is "soon", not a duration'],
+    ['{"key":"a","value":"1","ttl":"soon"}', null, "ttl is not a duration"],
     ['\n\n{"key":"a","value":"1"', null, "line 3: the file ends in the middle of a JSON value"],
     ['{"key":"Köln","value":"1"}', "etcd", "its key is not base64"],
     [

@@ -41,7 +41,7 @@ describe("JSON wrapper formats", () => {
   test("are rejected if their keys could collide or they contain no keys", async () => {
     const list = { apiVersion: "v1", kind: "List", items: [configMap, configMap] };
     expect(await importedFrom(JSON.stringify(list))).toContain("a list of 2 objects");
-    expect(await importedFrom('{"apiVersion":"v1","kind":"Pod"}')).toContain("kind Pod");
+    expect(await importedFrom('{"apiVersion":"v1","kind":"Pod"}')).toContain("not a ConfigMap or Secret");
     expect(await importedFrom('{"Header":{"revision":3},"Events":[]}')).toContain("etcdctl watch");
   });
 });
@@ -66,7 +66,7 @@ test("input that could be silently dropped or misread as a key is rejected", asy
     ['{"name":"a","value":"1"}\n{"name":"b","value":"2"}', "line 2: it has the same names as the object before it"],
     ['{"Key":"a","Value":"1"}', "line 1: the fields key and value must be lowercase"],
     ['{"header":{"cluster_id":1,"revision":3},"succeeded":true}', "an etcdctl command other than get"],
-    ['A="C:\\new"', "C:\\new is a Windows path"],
+    ['A="C:\\new"', "line 1: the value begins like a Windows path"],
     ["export A=1;export B=2\n", "line 1: it sets several variables"],
     ["A=1\nB=“two words”\n", "line 2: “ is a typographic quote"],
     ["export A=$'1'\n", "line 1: proa does not read the quotes $'…' of bash"],

@@ -22,6 +22,22 @@ export async function importedFrom(
   }
 }
 
+/** The notes about a text, or the message and hint with which it is rejected. */
+export async function messagesOf(
+  content: string,
+  from: ImportFormat | null = null,
+  options: SourceOptions = {},
+): Promise<readonly string[]> {
+  try {
+    const source = await sourceOf(chunksOf(content), from, options);
+    await Array.fromAsync(source.pairs());
+    return source.notes ?? [];
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    return [`${error.message} (${error.hint ?? ""})`];
+  }
+}
+
 /** `content` as the input of an import. */
 export async function* chunksOf(
   content: string | Uint8Array,

@@ -36,7 +36,7 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
   const request = checked(typed);
   using spool = new ValueSpool(context.runtime);
   const input = await readInput(request, context, spool).catch((error: unknown) => {
-    throw error instanceof QuotingError && !request.values ? error.discreet : error;
+    throw error instanceof QuotingError && request.values ? error.quoting : error;
   });
   using client = libraryClient(context);
   const pairs = await dropFormerEntries(client, input.pairs, input.form);

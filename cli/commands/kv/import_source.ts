@@ -16,6 +16,7 @@ import { lacksSeparator } from "../../../src/client/apply/plan.ts";
 import { putOperation } from "../../../src/client/keys/operations.ts";
 import type { Operation } from "../../../src/client/operation.ts";
 import { displayKey } from "../../../src/lib/key_text.ts";
+import { bytesWithoutCredentials } from "../../../src/lib/secrets.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { CommandResult } from "../../../src/wire/mod.ts";
 
@@ -123,6 +124,8 @@ function commandOf({ command }: Pair, { ifAbsent }: PutRequest): Pair["command"]
 
 /** Throws for a put that a node would reject. */
 export function itemOf(pair: Pair, request: PutRequest): Item {
-  const action = pair.line === 0 ? `import the key "${displayKey(pair.command.key)}"` : `import line ${pair.line}`;
+  const { key } = pair.command;
+  const shown = key.includes(0x40) ? bytesWithoutCredentials(key) : key; // only a key with @ can hold a URL's password
+  const action = pair.line === 0 ? `import the key "${displayKey(shown)}"` : `import line ${pair.line}`;
   return { ...pair, operation: putOperation(commandOf(pair, request), { large: true, action }) };
 }

@@ -66,7 +66,7 @@ test("ambiguous or malformed input is rejected with its cause", async () => {
     ["a.properties", "a=1\np=C:\\users", "line 2: \\u must be"],
     ["a.yaml", "a: 1\na: 2", 'line 2: the name "a" appears twice'],
     ["a.yaml", "a: 1\n---\na: 2", "a second YAML document"],
-    ["a.yaml", "a: !vault x", "Unresolved tag"],
+    ["a.yaml", "a: !vault x", "an unknown tag"],
     ["a.yaml", "a: {{ x }}", "must be a scalar"],
     ["a.yaml", "a/b: 1\na: {b: 2}", 'two entries give the key "a/b"'],
     ["a.properties", "```\na=1\n```", "Markdown code fence"],
@@ -78,9 +78,9 @@ test("ambiguous or malformed input is rejected with its cause", async () => {
     ["a.toml", "a = 03:04:05.1231\nb = 03:04:05.1232", "differ by less than a millisecond"],
     [".env", 'J={"a": "b #c"}', "# inside quotes"],
     ["a.properties", "port=8080\n#---\non-profile=prod\nport=80", "line 4: a later document"],
-    ["a.csv", "Schlüssel;Mein Wert\na;1", "--key-column 'Schlüssel' --value-column 'Mein Wert'"],
+    ["a.csv", "Schlüssel;Mein Wert\na;1", "--key-column and --value-column"],
     ["a.csv", "api_key,secret_value\nb,2", "no column"],
-    ["a.csv", "key,dev,prod\na,1,2", "--value-column selects one of dev, prod"],
+    ["a.csv", "key,dev,prod\na,1,2", "it has no value column"],
     ["-", '{"key":"a","secret":"b"}', "--from json"],
   ] as const)
     expect(await importedFrom(content, null, { file })).toContain(cause);
