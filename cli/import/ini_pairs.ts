@@ -6,6 +6,7 @@
  * Nothing is expanded or inherited, and no other file is read: `!includedir` is a key like any other. A name without a
  * value has the empty value. A repeated name, or `a[] = 1`, gives a JSON list of strings.
  */
+import { checkExpandedBytes } from "./expanded_size.ts";
 import { badLine, pairOf, shortList } from "./pair.ts";
 import type { FlatDocument } from "./tree.ts";
 import { stringEnd } from "../../src/lib/json.ts";
@@ -40,10 +41,11 @@ const commentOrEnd = /^\s*(?:[;#]|$)/;
 /** The files of git, MySQL, PHP, EditorConfig and systemd, in which indentation has no meaning. */
 const ignoresIndentation = /(?:gitconfig|git[/\\]config|php\.ini|\.(?:gitmodules|cnf|editorconfig|service))$/i;
 
-/** `text` has LF line endings. Throws USAGE. */
+/** `text` has LF line endings. Throws USAGE and TOO_LARGE. */
 export function readIni(text: string, file = "-"): IniDocument {
   const reader = new IniReader(text.split("\n"), !ignoresIndentation.test(file));
   const entries = [...reader.entries()];
+  checkExpandedBytes(entries.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0));
   const groups = new Map<string, { readonly line: number; readonly values: string[]; isList: boolean }>();
   for (const { key, line, value } of entries) {
     const name = key.replace(/\[\]$/, ""); // an element of a PHP array

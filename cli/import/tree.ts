@@ -1,4 +1,5 @@
 /** Turns a nested document into keys: the names on the path to each value, joined by slashes. */
+import { checkExpandedBytes } from "./expanded_size.ts";
 import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
 import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 
@@ -27,25 +28,34 @@ export interface DocumentLines {
   lineOf(key: string): number;
 }
 
-/** Mappings may be objects or Maps. Lists and empty mappings are stored as JSON. Throws USAGE. */
+/** Mappings may be objects or Maps. Lists and empty mappings are stored as JSON. Throws USAGE and TOO_LARGE. */
 export function flatten(document: unknown, lines: DocumentLines): FlatDocument {
+  const members = document === null ? [] : membersOf(document, 0);
+  if (members === null) throw badLine(lines.first, "the top level must be a mapping of names to values");
+  let bytes = 0;
+  visitLeaves(members, (key, value) => {
+    bytes += key.length + (typeof value === "string" ? value.length : 0);
+    checkExpandedBytes(bytes);
+  });
   const result: FlatDocument = { pairs: [], nulls: [] };
   const seen = new Set<string>();
-  const visit = (value: unknown, key: string, depth: number): void => {
-    const members = membersOf(value, depth);
-    if (members !== null && members.length > 0) {
-      for (const [name, member] of members) visit(member, `${key}/${name}`, depth + 1);
-      return;
-    }
+  visitLeaves(members, (key, value) => {
     if (seen.has(key)) throw badLine(lines.lineOf(key), `two entries give the key ${JSON.stringify(key)}`);
     seen.add(key);
     if (value === null) result.nulls.push(key);
     else result.pairs.push(locatedPair(leafFields(key, value), () => lines.lineOf(key)));
-  };
-  const members = document === null ? [] : membersOf(document, 0);
-  if (members === null) throw badLine(lines.first, "the top level must be a mapping of names to values");
-  for (const [name, member] of members) visit(member, name, 1);
+  });
   return result;
+}
+
+type Members = readonly (readonly [string, unknown])[];
+
+function visitLeaves(members: Members, visit: (key: string, value: unknown) => void, prefix = "", depth = 1): void {
+  for (const [name, value] of members) {
+    const inner = membersOf(value, depth);
+    if (inner === null || inner.length === 0) visit(prefix + name, value);
+    else visitLeaves(inner, visit, `${prefix}${name}/`, depth + 1);
+  }
 }
 
 function leafFields(key: string, value: unknown): Readonly<Record<string, unknown>> {
@@ -69,7 +79,7 @@ export function badDocument(reason: string): ProaError {
   return new ProaError("USAGE", `Cannot import the document: ${reason}`, { hint: "see proa help kv import" });
 }
 
-function membersOf(value: unknown, depth: number): readonly (readonly [string, unknown])[] | null {
+function membersOf(value: unknown, depth: number): Members | null {
   if (depth > 10 * depthMax) throw badDocument("it is nested too deeply");
   if (value instanceof Map)
     return [...(value as Map<unknown, unknown>)].map(([name, member]) => [valueText(name), member]);

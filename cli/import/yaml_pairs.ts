@@ -14,6 +14,7 @@ import {
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, QuotingError, shortList } from "./pair.ts";
 import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
+import { checkYamlSize } from "./yaml_size.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 
 /** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. `wanted` is the value of --document. Throws USAGE. */
@@ -27,7 +28,7 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   const [issue] = [...document.errors, ...document.warnings];
   if (issue !== undefined) throw invalidYaml(lineAt(issue.pos[0]), issue);
   const first = lineAt(document.contents?.range[0]);
-  checkReferences(document, lineAt);
+  checkYamlSize(document.contents, aliasTargets(document, lineAt));
   keepLiterals(document, lineAt);
   const tree = resolveDocument(document);
   const isWrapped =
@@ -100,8 +101,8 @@ function objectName(document: Document): string {
   return typeof kind === "string" && typeof name === "string" ? `${kind}/${name}` : "";
 }
 
-/** Rejects invalid aliases and merges, which the parser reports without a position. */
-function checkReferences(document: Document, lineAt: (offset?: number) => number): void {
+/** The node of each alias. Rejects invalid aliases and merges, which the parser reports without a position. */
+function aliasTargets(document: Document, lineAt: (offset?: number) => number): ReadonlyMap<unknown, Node> {
   const anchors = new Map<string, Node>();
   const merges: Node[] = [];
   const targets = new Map<unknown, Node>();
@@ -128,6 +129,7 @@ function checkReferences(document: Document, lineAt: (offset?: number) => number
     if (!(isSeq(source) ? source.items : [source]).every((item) => isMap(targets.get(item) ?? item)))
       throw badLine(lineAt(merge.range?.[0]), "<< merges only mappings");
   }
+  return targets;
 }
 
 /** Where the last entry that gives `key` begins; null if the key comes from an alias. */

@@ -116,3 +116,40 @@ test("an error in a table gives the first line of its row", async () => {
     expect(await read('b,"1" x\n')).toContain("line 4: text follows the quote");
   }
 });
+
+function repeated(count: number, line: (at: number) => string): string {
+  return Array.from({ length: count }, (_, at) => line(at)).join("\n");
+}
+
+test("a document is rejected if its aliases or nested names expand beyond the limit", async () => {
+  const long = "x".repeat(8000);
+  const block = `block: &b\n${repeated(1000, (at) => `  k${at}: 1`)}\n`;
+  const ninefold = (first: string, wrap: (aliases: string) => string): string =>
+    `a0: &a0 ${first}\n${repeated(12, (at) => `a${at + 1}: &a${at + 1} ${wrap(`*a${at},`.repeat(9))}`)}`;
+  const names = repeated(17_000, (at) => `k${at} = 1`);
+  for (const [file, content] of [
+    ["long.yaml", `text: &t ${long.repeat(10)}\n${repeated(2000, (at) => `s${at}: *t`)}`],
+    ["wide.yaml", block + repeated(1000, (at) => `s${at}: *b`)],
+    ["merged.yaml", block + repeated(1000, (at) => `s${at}: {<<: *b}`)],
+    ["merged_in_list.yaml", `${block}list:\n${repeated(1000, () => "- <<: *b")}`],
+    ["merged_list.yaml", `a: &a {l: [${"{},".repeat(1000)}]}\n${repeated(1000, (at) => `s${at}: {<<: *a}`)}`],
+    ["lists.yaml", ninefold("[]", (aliases) => `[${aliases}]`)],
+    ["empty_merges.yaml", ninefold("{}", (aliases) => `{<<: [${aliases}]}`)],
+    ["name.yaml", `? ${long}\n:\n${names.replaceAll(" =", ":").replaceAll("k", " k")}`],
+    ["name.json", `{"${long}": {${repeated(17_000, (at) => `"k${at}": 1,`)}}}`],
+    ["name.toml", `[${long}]\n${names}`],
+    ["name.ini", `[${long}]\n${names}`],
+    ["name.conf", `[${long}]\n${names}`],
+  ] as const) {
+    const result = await importedFrom(content, null, { file, flatten: true });
+    expect([file, typeof result === "string" ? result : "accepted"]).toEqual([
+      file,
+      expect.stringContaining("expands"),
+    ]);
+  }
+});
+
+test("aliases may expand a document beyond the limit of its text", async () => {
+  const content = `text: &t ${"x".repeat(1_000_000)}\n${repeated(34, (at) => `s${at}: *t`)}`;
+  expect((await importedFrom(content)).length).toBe(36);
+});

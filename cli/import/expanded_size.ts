@@ -1,0 +1,33 @@
+/**
+ * Limits what a document expands to, before the keys are built. Aliases repeat values, and each key repeats the names
+ * above it, so a small text can stand for gigabytes.
+ */
+import { ProaError } from "../../src/lib/errors.ts";
+import { commandHardLimits } from "../../src/wire/limits.ts";
+
+/** The keys and values of one document, which are all in memory at once. Bytes. */
+const expandedBytesMax = 128 * 1024 * 1024;
+
+/** The entries that aliases may add to those in the text. Each takes about a kilobyte until it is written. */
+const addedEntriesMax = 500_000;
+
+/** Throws TOO_LARGE. */
+export function checkExpandedBytes(bytes: number): void {
+  if (bytes > expandedBytesMax) throw tooLarge(`${expandedBytesMax} bytes of keys and values`);
+}
+
+/** Throws TOO_LARGE. */
+export function checkAddedEntries(entries: number): void {
+  if (entries > addedEntriesMax) throw tooLarge(`${addedEntriesMax} additional entries`);
+}
+
+/** A list becomes one value, so no node would accept a larger list. Throws TOO_LARGE. */
+export function checkListBytes(bytes: number): void {
+  if (bytes > commandHardLimits.valueBytesMax) throw tooLarge(`${commandHardLimits.valueBytesMax} bytes in one list`);
+}
+
+function tooLarge(limit: string): ProaError {
+  return new ProaError("TOO_LARGE", `Cannot import the document: it expands to more than ${limit}`, {
+    hint: "each alias counts as a copy, and each key repeats the names above it; split the document",
+  });
+}
