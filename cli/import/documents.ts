@@ -6,6 +6,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
 import type { DocumentFormat } from "./formats.ts";
 import { visitNames } from "../input/json_names.ts";
+import { runInterruptibly } from "../process/stop_signals.ts";
 
 export const documentBytesMax = 32 * 1024 * 1024;
 
@@ -36,24 +37,34 @@ export async function readDocument(
     return { ...(await readText(withLineFeeds(latin1), form, options)), form, notes: [note] };
   }
   const text = withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // the byte-order mark of a concatenated file
-  if (form === "sections") return (await import("./toml_or_ini.ts")).readTomlOrIni(text, options.file ?? "-");
-  return { ...(await readText(text, form, options)), form };
+  if (form !== "sections") return { ...(await readText(text, form, options)), form };
+  const { readTomlOrIni } = await import("./toml_or_ini.ts");
+  return runInterruptibly(() => readTomlOrIni(text, options.file ?? "-"));
 }
 
 async function readText(text: string, form: DocumentFormat, options: DocumentOptions): Promise<FlatDocument> {
   switch (form) {
     case "yaml": {
-      const document = (await import("./yaml_pairs.ts")).readYaml(text, options.flatten !== true, options.document);
+      const { readYaml } = await import("./yaml_pairs.ts");
+      const document = await runInterruptibly(() => readYaml(text, options.flatten !== true, options.document));
       return { ...document, pairs: document.pairs.map(new LeaseMarks().readComments(text).apply) };
     }
-    case "toml":
-      return (await import("./toml_pairs.ts")).readToml(text);
-    case "ini":
-      return (await import("./ini_pairs.ts")).readIni(text, options.file);
-    case "properties":
-      return (await import("./properties_pairs.ts")).readProperties(text, options.document);
-    case "json":
-      return readNestedJson(text);
+    case "toml": {
+      const { readToml } = await import("./toml_pairs.ts");
+      return runInterruptibly(() => readToml(text));
+    }
+    case "ini": {
+      const { readIni } = await import("./ini_pairs.ts");
+      return runInterruptibly(() => readIni(text, options.file));
+    }
+    case "properties": {
+      const { readProperties } = await import("./properties_pairs.ts");
+      return runInterruptibly(() => readProperties(text, options.document));
+    }
+    case "json": {
+      const strict = parseStrict(text, 1) ?? (await parseWithComments(text, 1));
+      return runInterruptibly(() => readNestedJson(strict.text));
+    }
   }
 }
 
@@ -71,8 +82,8 @@ async function readAllBytes(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> 
   return Buffer.concat(parts);
 }
 
-async function readNestedJson(content: string): Promise<FlatDocument> {
-  const { text } = parseStrict(content, 1) ?? (await parseWithComments(content, 1));
+/** `text` is strict JSON. */
+function readNestedJson(text: string): FlatDocument {
   const lineOf = (key: string): number => {
     let found = 0;
     visitNames(text, 1, ({ path, line }) => {

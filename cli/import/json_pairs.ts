@@ -13,6 +13,7 @@ import { base64Decode, bytesOfJson, percentDecode, utf8Text } from "../../src/li
 import { firstInvalidLine, notUtf8 } from "../../src/lib/text_encoding.ts";
 import type { JsonFormat, Source } from "./formats.ts";
 import { visitNames } from "../input/json_names.ts";
+import { runInterruptibly } from "../process/stop_signals.ts";
 import { keyText } from "../../src/wire/mod.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 
@@ -28,6 +29,9 @@ interface KeyedObject {
   readonly names: ReadonlySet<string>;
   readonly pairs: readonly Pair[];
 }
+
+/** An object of this size can have enough names to delay a stop signal noticeably. Bytes. */
+const slowPieceBytes = 1024 * 1024;
 
 const emptyObject: KeyedObject = { names: new Set(), pairs: [] };
 
@@ -95,7 +99,9 @@ export class JsonSource implements Source {
       if (text === null) throw badLine(line + firstInvalidLine(bytes) - 1, `it ${notUtf8}`);
       const parsed = parseStrict(text, line) ?? (text.startsWith("{") ? await parseWithComments(text, line) : null);
       if (parsed === null || !isRecord(parsed.value)) throw badLine(line, "it is not a JSON object");
-      for (const pair of this.push({ value: parsed.value, text: parsed.text, line, ...place })) pairs.push(pair);
+      const piece = { value: parsed.value, text: parsed.text, line, ...place };
+      const read = bytes.length > slowPieceBytes ? await runInterruptibly(() => this.push(piece)) : this.push(piece);
+      for (const pair of read) pairs.push(pair);
     }
     this.keys += pairs.length;
     return pairs;

@@ -1,7 +1,7 @@
 /** `--timeout` ends a command that waits for its input or for the reader of its output, whatever the kind of file. */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { desertedEndpoint } from "../client/foreign_server.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
@@ -9,6 +9,7 @@ import { spawn } from "../helpers/child_process.ts";
 import { openPipe } from "../helpers/named_pipe.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
 import { proaCommand } from "./proa.ts";
 
 /** Turns a command that hangs into a failure. */
@@ -114,4 +115,20 @@ test("a command that timed out leaves its stdin blocking, and later input to the
   const launcher = cannotHideProc === null ? withoutProc : [];
   const flags = "perl -MFcntl -e 'exit((fcntl(STDIN, F_GETFL, 0) & O_NONBLOCK) != 0)' <&3";
   expect(await outcomeOf(`${script}; ${flags}`, { launcher })).toEqual([0, "later 124\n"]);
+});
+
+test.skipIf(process.platform !== "linux")("SIGTERM ends an import while it parses a large document", async () => {
+  const [program, ...before] = proaCommand;
+  const env = { PROA_ENDPOINTS: await desertedEndpoint() };
+  const child = spawn(program, [...before, "kv", "import", "--from", "yaml"], { env });
+  const exited = once(child, "exit");
+  // The command reads its input only after it has installed its signal handlers.
+  await new Promise((resolve) => child.stdin.end("a: [1, 2, 3]\n".repeat(400_000), resolve));
+  const catchesSigterm = (): boolean => {
+    const mask = /^SigCgt:\s*(\w+)/m.exec(readFileSync(`/proc/${child.pid}/status`, "utf8"))?.[1];
+    return (BigInt(`0x${mask}`) & (1n << 14n)) !== 0n;
+  };
+  await until("the parser to run", () => child.exitCode !== null || !catchesSigterm());
+  child.kill("SIGTERM");
+  expect(await exited).toEqual([null, "SIGTERM"]);
 });
