@@ -2,6 +2,8 @@
  * Reads `.env` files as shells and dotenv write them, without expanding variables. The dotenv parsers are not used because
  * they skip malformed lines and cut `a#b` to `a` without an error.
  */
+import { envNoteTexts, notesOfQuoted, notesOfUnquoted } from "./env_dialects.ts";
+import { LineNotes } from "./line_notes.ts";
 import { badLine, pairOf, type Pair } from "./pair.ts";
 import { curlyQuoteError } from "../input/curly_quotes.ts";
 import { windowsPath } from "../input/escaped_field.ts";
@@ -28,11 +30,14 @@ interface PendingValue {
   readonly quote: string;
   /** Whether the value is a certificate or key in PEM format, without quotes. */
   readonly isPem: boolean;
+  /** The blanks after the equals sign, and a comment that stands in the place of the value. */
+  readonly skipped: string;
   text: string;
 }
 
 /** Parses the lines of a file in order. Throws USAGE. */
 export class EnvReader {
+  readonly notes = new LineNotes(envNoteTexts);
   private open: PendingValue | null = null;
 
   /** `isGuess`: neither the file name nor --from says that the input is a `.env` file. */
@@ -48,7 +53,7 @@ export class EnvReader {
       return continues(this.open, `\n${text}`) ? null : this.complete(this.open);
     }
     if (/^\s*(?:#|$)/.test(text)) return null;
-    const [, name, gap, rest = ""] = assignment.exec(text) ?? [];
+    const [, name, gap = "", rest = ""] = assignment.exec(text) ?? [];
     // COLOR=#fff has a value, as in a shell.
     const isComment = gap === "" ? /^#(?:\s|$)/.test(rest) : rest.startsWith("#");
     const value = isComment ? "" : rest;
@@ -64,7 +69,9 @@ export class EnvReader {
       );
     const error = value.startsWith("$'") ? "proa does not read the quotes $'…' of bash" : curlyQuoteError(value);
     if (error !== null) throw badLine(number, error, "JSON holds every value: direnv export json, or jq -n env");
-    this.open = { name, line: number, quote, isPem: value.startsWith("-----BEGIN "), text: value };
+    if (gap !== "" && quote === "" && value !== "" && text.includes(`${name}=`)) this.notes.add("blanks", number);
+    const skipped = isComment ? gap + rest : gap;
+    this.open = { name, line: number, quote, isPem: value.startsWith("-----BEGIN "), skipped, text: value };
     return continues(this.open, value) ? null : this.complete(this.open);
   }
 
@@ -77,7 +84,11 @@ export class EnvReader {
   private complete(open: PendingValue): Pair {
     const { name, line, text } = open;
     this.open = null;
-    if (open.quote === "") return pairOf({ key: name, value: withoutComment(text.replaceAll("\\\n", ""), line) }, line);
+    if (open.quote === "") {
+      const value = withoutComment(text.replaceAll("\\\n", ""), line);
+      for (const note of notesOfUnquoted(open.skipped + text, value)) this.notes.add(note, line);
+      return pairOf({ key: name, value }, line);
+    }
     const end = closingQuote(text, open.quote);
     const [content, rest] = [text.slice(1, end), text.slice(end + 1).trim()];
     if (text.startsWith('"') && windowsPath.test(content))
@@ -87,6 +98,7 @@ export class EnvReader {
         "put single quotes around it",
       );
     if (rest !== "" && !rest.startsWith("#")) throw badLine(line, "text follows the quote that closes the value");
+    for (const note of notesOfQuoted(open.quote, content, text.slice(end + 1))) this.notes.add(note, line);
     return pairOf(
       {
         key: name,

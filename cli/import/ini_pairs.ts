@@ -7,7 +7,8 @@
  * value has the empty value. A repeated name, or `a[] = 1`, gives a JSON list of strings.
  */
 import { checkExpandedBytes } from "./expanded_size.ts";
-import { badLine, pairOf, shortList } from "./pair.ts";
+import { LineNotes } from "./line_notes.ts";
+import { badLine, pairOf } from "./pair.ts";
 import type { FlatDocument } from "./tree.ts";
 import { stringEnd } from "../../src/lib/json.ts";
 
@@ -29,9 +30,10 @@ const noteTexts = {
   repeated: "the values of a repeated name were stored as a JSON list",
   backslash: "backslashes inside quotes were kept as written",
   joined: "a line was joined to the value above it",
+  reference: "a reference to another value was not expanded",
+  inherited: "a value of [DEFAULT] was not copied to the other sections",
 } as const;
 
-type Note = keyof typeof noteTexts;
 type Value = Pick<IniEntry, "value" | "isQuoted">;
 
 const sectionHeader = /^\[(?!\[[^\]]*\]\])(.+?)\]\s*(?:[;#].*)?$/;
@@ -53,28 +55,23 @@ export function readIni(text: string, file = "-"): IniDocument {
     groups.set(name, group);
     if (group.values.push(value) === 1 || group.isList) continue;
     group.isList = true;
-    reader.noted.repeated.push(line);
+    reader.notes.add("repeated", line);
   }
   const pairs = [...groups].map(([key, { line, values, isList }]) =>
     pairOf({ key, value: isList ? JSON.stringify(values) : values[0] }, line),
   );
-  const notes = Object.entries(noteTexts).flatMap(([note, reason]) => {
-    const lines = reader.noted[note as Note];
-    return lines.length === 0 ? [] : `${reason}: line ${shortList(lines)}`;
-  });
+  const hasOtherSections = entries.some(({ key }) => !key.startsWith("DEFAULT/"));
+  for (const { key, line, value } of entries) {
+    if (/%\(\w+\)s|\$\{[\w:.]+\}/.test(value)) reader.notes.add("reference", line);
+    if (hasOtherSections && key.startsWith("DEFAULT/")) reader.notes.add("inherited", line);
+  }
+  const notes = reader.notes.list();
   if (pairs.length === 0) notes.push("the input was read as INI, and has only section headers and comments");
   return { pairs, nulls: [], entries, notes };
 }
 
 class IniReader {
-  /** The lines that each note applies to. */
-  readonly noted: Readonly<Record<Note, number[]>> = {
-    comment: [],
-    marker: [],
-    repeated: [],
-    backslash: [],
-    joined: [],
-  };
+  readonly notes = new LineNotes(noteTexts);
   /** The index of the next line, which is also the number of the latest line. */
   private next = 0;
 
@@ -121,7 +118,7 @@ class IniReader {
     const parts = [text.slice(1)];
     while (this.next < this.lines.length) {
       const part = this.lines[this.next++] ?? "";
-      this.noted.joined.push(this.next);
+      this.notes.add("joined", this.next);
       const end = closingQuote(part, 0);
       parts.push(end === -1 ? part : part.slice(0, end));
       if (end === -1) continue;
@@ -139,7 +136,7 @@ class IniReader {
       parts.push(part.slice(0, -1));
       if (this.next === this.lines.length) throw badLine(line, "the value is incomplete");
       part = (this.lines[this.next++] ?? "").trimEnd();
-      this.noted.joined.push(this.next);
+      this.notes.add("joined", this.next);
     }
     return parts.join("") + part;
   }
@@ -159,7 +156,7 @@ class IniReader {
       if (isComplete && parts.length === 0 && (/^\w[\w .-]*=(?!=)/.test(text) || sectionHeader.test(text))) break;
       parts.push("\n".repeat(emptyLines) + text);
       [emptyLines, this.next] = [0, at + 1];
-      this.noted.joined.push(this.next);
+      this.notes.add("joined", this.next);
     }
     return parts;
   }
@@ -173,12 +170,14 @@ class IniReader {
       const [value, after] = [text.slice(0, index).trim(), text.charAt(index + found.length)];
       const isScalar = !hasMarker && /^(?:[-+]?\d[\d._]*|true|false|on|off|yes|no)$/i.test(value);
       if (isScalar || (after === "" ? value !== "" : /\s/.test(after))) {
-        this.noted.comment.push(line);
+        this.notes.add("comment", line);
         return value;
       }
-      if (!hasMarker) this.noted.marker.push(line);
+      if (!hasMarker) this.notes.add("marker", line);
       hasMarker = true;
     }
+    // PHP and git begin a comment without a space too.
+    if (/[;#]/.test(text.replace(/"[^"]*"/g, ""))) this.notes.add("marker", line);
     return text.trim();
   }
 
@@ -186,7 +185,7 @@ class IniReader {
   private unescaped(content: string, line: number): string {
     const escape = /\\(["\\])/g;
     if (!content.replace(escape, "").includes("\\")) return content.replace(escape, "$1");
-    this.noted.backslash.push(line);
+    this.notes.add("backslash", line);
     return content;
   }
 }

@@ -4,6 +4,7 @@ import { formatOfFileName, isIniOrToml, isJson } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import { JsonSource } from "./json_pairs.ts";
 import { LeaseMarks } from "./lease_marks.ts";
+import { LineNotes } from "./line_notes.ts";
 import { badLine, type Gap, type Pair, QuotingError, shortList } from "./pair.ts";
 import {
   indexColumnCount,
@@ -13,7 +14,7 @@ import {
   type Separator,
   type TableLayout,
 } from "./table_layout.ts";
-import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
+import { ignoredColumns, pairsOfTable, tableNoteTexts } from "./table_pairs.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
 import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
@@ -55,7 +56,7 @@ export async function sourceOf(
   }
   // A value may hold what looks like a header. Excel writes sep=; above a table.
   if (from === "env" || (from === null && (first === "" || isAssignment(first)) && !/^"?sep=[,;|\t]"?$/i.test(first)))
-    return { form: "env", titleLines: 0, pairs: () => pairsOfEnv(all, from === null) };
+    return envSource(all, from === null);
   const layout = layoutOf(text, separatorsOf(from), options);
   // A title above a table may look like YAML, and an indented line of YAML may look like a header.
   const isTable =
@@ -86,16 +87,19 @@ function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): 
     ...(indexColumnCount(layout.columns) > borders ? ["(index)"] : []),
     ...ignoredColumns(layout.columns),
   ];
+  const notes = new LineNotes(tableNoteTexts);
   let partial: Gap | null = null;
   return {
     form: layout.separator === "\t" ? "tsv" : "csv",
     titleLines: layout.headerLine - 1,
-    notes: ignored.length === 0 ? [] : [`ignored columns: ${shortList(ignored)}`],
+    get notes() {
+      return [...(ignored.length === 0 ? [] : [`ignored columns: ${shortList(ignored)}`]), ...notes.list()];
+    },
     get partial() {
       return partial;
     },
     async *pairs() {
-      partial = yield* pairsOfTable(decodeChunks(chunks, layout.start), layout, isExplicit);
+      partial = yield* pairsOfTable(decodeChunks(chunks, layout.start), layout, isExplicit, notes);
     },
   };
 }
@@ -173,12 +177,21 @@ async function peekHead(chunks: Chunks): Promise<{ readonly head: Uint8Array; re
   return { head, all: all() };
 }
 
-async function* pairsOfEnv(chunks: Chunks, isGuess: boolean): AsyncGenerator<readonly Pair[], void, void> {
+function envSource(chunks: Chunks, isGuess: boolean): Source {
   const reader = new EnvReader(isGuess);
-  const marks = new LeaseMarks();
-  for await (const lines of linesIn(chunks)) {
-    for (const { bytes } of lines) if (bytes[0] === 0x23) marks.readComments(new TextDecoder().decode(bytes));
-    yield lines.flatMap((line) => reader.push(line) ?? []).map(marks.apply);
-  }
-  reader.finish();
+  return {
+    form: "env",
+    titleLines: 0,
+    get notes() {
+      return reader.notes.list();
+    },
+    async *pairs() {
+      const marks = new LeaseMarks();
+      for await (const lines of linesIn(chunks)) {
+        for (const { bytes } of lines) if (bytes[0] === 0x23) marks.readComments(new TextDecoder().decode(bytes));
+        yield lines.flatMap((line) => reader.push(line) ?? []).map(marks.apply);
+      }
+      reader.finish();
+    },
+  };
 }

@@ -1,6 +1,7 @@
 /** Reads keys and values from a CSV or TSV table, row by row. Every cell is treated as text. */
 import { pipeline, Readable } from "node:stream";
 import { CsvError, Parser, type Options } from "csv-parse";
+import type { LineNotes } from "./line_notes.ts";
 import { badLine, QuotingError, isKnownField, knownFields, pairOf, shortList, type Gap, type Pair } from "./pair.ts";
 import { indexColumnCount, nameOf, type TableLayout } from "./table_layout.ts";
 import { quotedValue } from "../../src/lib/secrets.ts";
@@ -10,7 +11,17 @@ const rowBytesMax = 4 * 1024 * 1024;
 /** The number of rows in a batch. */
 const rowsMax = 500;
 
+export const tableNoteTexts = {
+  blanks: "blanks around a cell without quotes were removed, although other programs keep them",
+  backslash: "a backslash was kept, although PostgreSQL and MySQL write it as an escape",
+  quotes: "quotes around a cell were removed, although other programs keep them in TSV",
+} as const;
+
+type TableNote = keyof typeof tableNoteTexts;
+
 interface Row {
+  /** The row as it was written. */
+  readonly raw: string;
   readonly record: readonly string[];
   /** The line of the input on which the row begins. */
   readonly line: number;
@@ -24,21 +35,23 @@ export async function* pairsOfTable(
   text: AsyncIterable<string>,
   { separator, columns, hasRowNames, headerLine }: TableLayout,
   isExplicit: boolean,
+  notes: LineNotes<TableNote>,
 ): AsyncGenerator<readonly Pair[], Gap | null, void> {
   checkColumns(columns, headerLine);
   // The parser's own count takes a CRLF inside quotes for two lines.
   let nextLine = headerLine;
-  const numbered = (record: string[]): Row => {
+  const numbered = ({ record, raw }: Omit<Row, "line">): Row => {
     const line = nextLine++;
     for (const cell of record) nextLine += cell.match(/\r\n?|\n/g)?.length ?? 0;
-    return { record, line };
+    return { record, raw, line };
   };
-  const options: Options<Row, string[]> = {
+  const options: Options<Row, Omit<Row, "line">> = {
     delimiter: separator,
     recordDelimiter: ["\r\n", "\n", "\r"],
     relaxColumnCount: true,
     relaxQuotes: true, // 5" and {"a":1} without quotes around them
     trim: true,
+    raw: true,
     on_record: numbered,
     maxRecordSize: rowBytesMax,
   };
@@ -48,9 +61,11 @@ export async function* pairsOfTable(
   let rows = 0;
   let gap: Gap | null = null;
   let header: readonly string[] | null = null;
+  let headerStyle: readonly TableNote[] = [];
   try {
-    for await (const { record, line } of parser as AsyncIterable<Row>) {
+    for await (const { record, raw, line } of parser as AsyncIterable<Row>) {
       const names = (header ??= record.map(nameOf));
+      if (line === headerLine) headerStyle = notesOfRow(raw, separator);
       const declared = separator === "|" ? declaredRows(record) : null;
       if (declared !== null && declared > rows) gap = { line, reason: `the table holds ${rows} of ${declared} rows` };
       if (line === headerLine || record.every((cell) => cell === "") || (separator === "|" && isSeparatorRow(record)))
@@ -62,6 +77,8 @@ export async function* pairsOfTable(
         throw badLine(line, `${JSON.stringify(key)} may be the sum of a column`, totalHint);
       if (hasRowNames && record.length < columns.length) throw badLine(line, "it has fewer cells than the first row");
       pairs.push(pairOfRow(record, columns, line));
+      // Blanks or quotes that the header has too are the style of the table.
+      for (const note of notesOfRow(raw, separator)) if (!headerStyle.includes(note)) notes.add(note, line);
       rows++;
       if (pairs.length < rowsMax) continue;
       yield pairs;
@@ -73,6 +90,19 @@ export async function* pairsOfTable(
   }
   yield pairs;
   return gap;
+}
+
+function notesOfRow(raw: string, separator: TableLayout["separator"]): readonly TableNote[] {
+  if (separator === "|" || !/[ "\\]/.test(raw)) return [];
+  const row = raw.replace(/^[\r\n]+|[\r\n]+$/g, "");
+  const cells = row.replace(/"[^"]*"/g, '""').split(separator);
+  const notes: TableNote[] = [];
+  if (cells.some((cell) => cell !== cell.trim() && !cell.trim().startsWith('"'))) notes.push("blanks");
+  if (separator !== "\t") return notes;
+  if (/\\[\\tnrN]/.test(row)) notes.push("backslash");
+  // A spreadsheet quotes only a cell with a separator, a quote or a line break.
+  if (/(?:^|\t)"[^"\t\n,]*"(?:\t|$)/.test(row)) notes.push("quotes");
+  return notes;
 }
 
 /** The label of a totals row below a table. Real keys are seldom capitalized. */

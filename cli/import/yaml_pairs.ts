@@ -11,6 +11,7 @@ import {
   type Node,
   type YAMLError,
 } from "yaml";
+import { LineNotes } from "./line_notes.ts";
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, QuotingError, shortList } from "./pair.ts";
 import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
@@ -29,6 +30,7 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   if (issue !== undefined) throw invalidYaml(lineAt(issue.pos[0]), issue);
   const first = lineAt(document.contents?.range[0]);
   checkYamlSize(document.contents, aliasTargets(document, lineAt));
+  const notes = dialectNotes(document, lineAt);
   keepLiterals(document, lineAt);
   const tree = resolveDocument(document);
   const isWrapped =
@@ -36,7 +38,7 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   const object = isWrapped ? (JSON.parse(valueText(tree)) as Record<string, unknown>) : {};
   const records = wrappedRecords(object, first);
   const lineOf = (key: string): number => lineAt(offsetOfKey(document.contents, key) ?? document.contents?.range[0]);
-  if (records === null) return flatten(tree, { first, lineOf });
+  if (records === null) return { ...flatten(tree, { first, lineOf }), notes };
   const pairs = records.map((record) => locatedPair(record, () => lineOf(`data/${String(record["key"])}`)));
   return { pairs, nulls: [], partial: wrappedGap(object, first) };
 }
@@ -141,6 +143,31 @@ function offsetOfKey(node: unknown, key: string): number | null {
     else if (key.startsWith(`${name.value}/`)) found = offsetOfKey(value, key.slice(name.value.length + 1)) ?? found;
   }
   return found;
+}
+
+const noteTexts = {
+  typed: "a list item was stored as a JSON string, although some YAML parsers read it as a number or a boolean",
+  merges: "the first << of a mapping takes precedence, although some YAML parsers prefer the last",
+} as const;
+
+/** The booleans of YAML 1.1, and its numbers with underscores, in base 2 or in base 60. */
+const typedInOldYaml = /^(?:yes|no|on|off|[-+]?(?:\d+_[\d_.]*|0b[01_]+|[1-9]\d*(?::[0-5]?\d)+))$/i;
+
+/** A value outside of a list is stored as written, so its type matters only inside the JSON of a list. */
+function dialectNotes(document: Document, lineAt: (offset?: number) => number): readonly string[] {
+  const notes = new LineNotes(noteTexts);
+  visit(document, {
+    Map(_position, { items }) {
+      const [, second] = items.map(({ key }) => key).filter((key) => isScalar(key) && typeof key.value === "symbol");
+      if (isScalar(second)) notes.add("merges", lineAt(second.range?.[0]));
+    },
+    Scalar(position, { type, tag, value, source = "", range }, ancestors) {
+      if (position === "key" || type !== "PLAIN" || tag !== undefined || !ancestors.some(isSeq)) return;
+      const isQuotedNumber = typeof value === "number" && valueText([new Literal(source)]) !== `[${source}]`;
+      if (isQuotedNumber || typedInOldYaml.test(source)) notes.add("typed", lineAt(range?.[0]));
+    },
+  });
+  return notes.list();
 }
 
 function keepLiterals(document: Document, lineAt: (offset?: number) => number): void {

@@ -1,4 +1,5 @@
 /** Reads a text as an import does, without a cluster. */
+import { shortList } from "../../cli/import/pair.ts";
 import { sourceOf, type SourceOptions } from "../../cli/import/source.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { ImportFormat } from "../../cli/import/formats.ts";
@@ -31,7 +32,7 @@ export async function messagesOf(
   try {
     const source = await sourceOf(chunksOf(content), from, options);
     await Array.fromAsync(source.pairs());
-    return source.notes ?? [];
+    return [...(source.notes ?? []), ...(source.nulls?.length ? [shortList(source.nulls)] : [])];
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     return [`${error.message} (${error.hint ?? ""})`];

@@ -1,0 +1,60 @@
+/** Input that programs read differently keeps its result and gets a note. Ordinary input gets none. */
+import { expect, test } from "bun:test";
+import { importedFrom, messagesOf } from "./imported.ts";
+
+test("a note names the line of a .env value on which parsers disagree", async () => {
+  for (const [written, stored, note] of [
+    ['"red\\!fox"', "red\\!fox", "a backslash was kept"],
+    ["a\\nb", "a\\nb", "a backslash was kept"],
+    ["red\\$", "red\\$", "a backslash was kept"],
+    ["'a\\nb'", "a\\nb", "a backslash was kept"],
+    ['"a\\$b"', "a$b", "an escape was decoded"],
+    ['"${HOST}"', "${HOST}", "other programs expand it"],
+    ["a#b", "a#b", "a # or ; was kept"],
+    ["Order #5", "Order", "a comment was removed"],
+    ['a"b"', 'a"b"', "quotes inside the value"],
+    ["`a`", "a", "backticks were read as quotes"],
+    ["a ", "a", "blanks around the value"],
+    [" a", "a", "blanks around the value"],
+  ] as const) {
+    const content = `A=1\nB=${written}\n`;
+    expect(await importedFrom(content, "env")).toEqual(["env", "A=1", `B=${stored}`]);
+    expect(await messagesOf(content, "env")).toEqual([expect.stringMatching(new RegExp(`${note}.*: line 2$`))]);
+  }
+  expect(await messagesOf("A=a#b\n".repeat(5000), "env")).toEqual([expect.stringMatching(/ 9, 10, …$/)]);
+});
+
+test("a note names the line of a value on which the parsers of other formats disagree", async () => {
+  for (const [file, content] of [
+    ...["yes", "0755", "1:30", "1_000", "0x1F"].map((item) => ["a.yaml", `a:\n  - ${item}`] as const),
+    ["a.yaml", "a: {<<: {x: 1},\n  <<: {x: 2}}"],
+    ["a.ini", "[a]\nb=x;y"],
+    ["a.ini", "[a]\nb=%(home)s/x"],
+    ["a.ini", "[DEFAULT]\nb=1\n[c]\nd=2"],
+    ["a.properties", "a=1\nb=C:\\dir"],
+    ["a.properties", "a=1\nb=x "],
+    ["a.csv", "key,value\na,x "],
+    ["a.tsv", "key\tvalue\na\tx\\ny"],
+    ["a.tsv", 'key\tvalue\na\t"x"'],
+  ] as const)
+    expect([content, await messagesOf(content, null, { file })]).toEqual([
+      content,
+      [expect.stringMatching(/: line 2$/)],
+    ]);
+});
+
+test("ordinary input has no notes", async () => {
+  for (const content of [
+    '# c\nexport A=1 # c\nB="two words"\nC=\'p$w#\'\nD=\nE=http://h/?a=1&b=2\nF="a\\nb"\nG= # c\n',
+    'A="x"\nB="y"\n',
+    'name = "shop"\nport = 80\n',
+    "db.host=db1\ndb.port=80\n",
+    'a: "x" # c\nb: no\nmode: 0755\nv: 1.10\nl: [1, 1.10, true, x, "no", 8080:80]\nc: &c {x: 1}\nd: {<<: *c}\n',
+    '[db]\nhost = "x"\nzones = ["a", "b"]\n',
+    "[db]\nhost = x\n",
+    'key,value\na,"x, y "\n',
+    "key, value\na, 1\n",
+    '{"key":"a","value":"1"}',
+  ])
+    expect([content, await messagesOf(content)]).toEqual([content, []]);
+});
