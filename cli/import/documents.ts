@@ -1,6 +1,7 @@
 /** Reads the formats that are parsed as a whole: YAML, TOML, INI, Java properties and nested JSON. */
 import { parseKeepingDigits, parseStrict, parseWithComments } from "./json_text.ts";
 import { LeaseMarks } from "./lease_marks.ts";
+import { comparedBytesMax, rivalNotes } from "./rival_formats.ts";
 import { badDocument, flatten, type FlatDocument } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
@@ -20,6 +21,8 @@ export interface DocumentOptions {
   readonly flatten?: boolean;
   /** The number or name of one document in a YAML stream, or the number of one Spring profile. */
   readonly document?: string | undefined;
+  /** Whether only the content suggests YAML. */
+  readonly isGuess?: boolean;
 }
 
 /** "sections" is TOML or INI, as the content decides. Throws USAGE and TOO_LARGE. */
@@ -47,7 +50,9 @@ async function readText(text: string, form: DocumentFormat, options: DocumentOpt
     case "yaml": {
       const { readYaml } = await import("./yaml_pairs.ts");
       const document = await runInterruptibly(() => readYaml(text, options.flatten !== true, options.document));
-      return { ...document, pairs: document.pairs.map(new LeaseMarks().readComments(text).apply) };
+      const isCompared = options.isGuess === true && text.length <= comparedBytesMax;
+      const notes = [...(isCompared ? await rivalNotes(text, form, document.pairs) : []), ...(document.notes ?? [])];
+      return { ...document, notes, pairs: document.pairs.map(new LeaseMarks().readComments(text).apply) };
     }
     case "toml": {
       const { readToml } = await import("./toml_pairs.ts");

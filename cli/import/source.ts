@@ -6,6 +6,7 @@ import { JsonSource } from "./json_pairs.ts";
 import { LeaseMarks } from "./lease_marks.ts";
 import { LineNotes } from "./line_notes.ts";
 import { badLine, type Gap, type Pair, QuotingError, shortList } from "./pair.ts";
+import { comparedBytesMax, rivalNotes } from "./rival_formats.ts";
 import {
   indexColumnCount,
   layoutOf,
@@ -15,7 +16,7 @@ import {
   type TableLayout,
 } from "./table_layout.ts";
 import { ignoredColumns, pairsOfTable, tableNoteTexts } from "./table_pairs.ts";
-import { linesIn } from "../input/line_reader.ts";
+import { type Line, linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
 import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
 import { forShell, quoteWord } from "../../src/lib/shell_quote.ts";
@@ -62,7 +63,8 @@ export async function sourceOf(
   const isTable =
     hasTableName || (layout !== null && first !== "---" && !/^(?:\s|[^\r\n]*: )/.test(text.slice(layout.start)));
   const isErrorText = /^(?:error|fatal|proa|curl): /i.test(first); // of the program at the other end of the pipe
-  if (from === null && yamlStart.test(first) && !isTable && !isErrorText) return documentSource(all, "yaml", options);
+  if (from === null && yamlStart.test(first) && !isTable && !isErrorText)
+    return documentSource(all, "yaml", { ...options, isGuess: true });
   if (layout !== null) return tableSource(all, layout, from !== null);
   const line = text.slice(0, text.indexOf(first)).split(/\r\n?|\n/).length;
   if (from === null && lines.every((other) => /^\s*;/.test(other))) return documentSource(all, "ini", options);
@@ -179,19 +181,30 @@ async function peekHead(chunks: Chunks): Promise<{ readonly head: Uint8Array; re
 
 function envSource(chunks: Chunks, isGuess: boolean): Source {
   const reader = new EnvReader(isGuess);
+  let formatNotes: readonly string[] = [];
   return {
     form: "env",
     titleLines: 0,
     get notes() {
-      return reader.notes.list();
+      return [...formatNotes, ...reader.notes.list()];
     },
     async *pairs() {
       const marks = new LeaseMarks();
+      const head: { lines: string[]; pairs: Pair[]; bytes: number } = { lines: [], pairs: [], bytes: 0 };
+      const read = (line: Line): Pair | null => {
+        const pair = reader.push(line);
+        if (!isGuess || head.bytes > comparedBytesMax) return pair;
+        head.lines.push(new TextDecoder().decode(line.bytes));
+        head.bytes += line.bytes.length + 1;
+        if (pair !== null) head.pairs.push(pair);
+        return pair;
+      };
       for await (const lines of linesIn(chunks)) {
         for (const { bytes } of lines) if (bytes[0] === 0x23) marks.readComments(new TextDecoder().decode(bytes));
-        yield lines.flatMap((line) => reader.push(line) ?? []).map(marks.apply);
+        yield lines.flatMap((line) => read(line) ?? []).map(marks.apply);
       }
       reader.finish();
+      formatNotes = await rivalNotes(head.lines.join("\n"), "env", head.pairs);
     },
   };
 }

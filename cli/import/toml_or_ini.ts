@@ -2,6 +2,7 @@
 import { hasIniName } from "./detection.ts";
 import { readIni, type IniDocument, type IniEntry } from "./ini_pairs.ts";
 import { shortList } from "./pair.ts";
+import { differenceNotes } from "./rival_formats.ts";
 import { readToml } from "./toml_pairs.ts";
 import { badDocument, type FlatDocument } from "./tree.ts";
 import { utf8Text } from "../../src/lib/key_text.ts";
@@ -25,7 +26,11 @@ export function readTomlOrIni(text: string, file: string): FlatDocument & { read
     return { ...document, form: "ini", notes: mayBeToml ? [...notes, note] : notes };
   }
   const lines = ini === null ? [] : rewrittenEntries(ini, toml).map(({ line }) => line);
-  if (lines.length === 0) return { ...toml, form: "toml" };
+  if (lines.length === 0) {
+    const mayBeIni = ini !== null && !ini.entries.some(({ value }) => tomlValue.test(value));
+    const notes = mayBeIni ? differenceNotes({ ...toml, form: "toml" }, { ...ini, form: "ini" }) : [];
+    return { ...toml, form: "toml", notes };
+  }
   throw badDocument(
     `its format is ambiguous, and INI and TOML give different values for line ${shortList(lines)}`,
   ).with({

@@ -43,6 +43,20 @@ test("a note names the line of a value on which the parsers of other formats dis
     ]);
 });
 
+test("a note names another format that reads guessed input differently", async () => {
+  for (const [content, guess, rival] of [
+    ['name = "shop"\ndb.port = 5_432\n', "env", "toml"],
+    ['zones = ["a", "b"]\n', "env", "toml"],
+    ['app.title="Shop"\napp.host=db1\n', "env", "properties"],
+    ["host=a\nhost=b\n", "env", "ini"],
+    ["app.title: Order #5\n", "yaml", "properties"],
+    ['[a]\nb.c = "x"\n', "toml", "ini"],
+  ] as const) {
+    expect((await messagesOf(content)).join()).toContain(`read as ${guess}, but --from ${rival} gives`);
+    expect((await messagesOf(content, guess)).join()).not.toContain("--from");
+  }
+});
+
 test("ordinary input has no notes", async () => {
   for (const content of [
     '# c\nexport A=1 # c\nB="two words"\nC=\'p$w#\'\nD=\nE=http://h/?a=1&b=2\nF="a\\nb"\nG= # c\n',
