@@ -8,6 +8,8 @@ import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
 import { LeaseMarks } from "./lease_marks.ts";
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, leasedPair, pairOf, type Gap, type Pair } from "./pair.ts";
+import { holdsSettings, mayHoldSettings } from "./settings_or_record.ts";
+import { ProaError } from "../../src/lib/errors.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, bytesOfJson, percentDecode, utf8Text } from "../../src/lib/key_text.ts";
 import { firstInvalidLine, notUtf8 } from "../../src/lib/text_encoding.ts";
@@ -56,11 +58,17 @@ export class JsonSource implements Source {
   private withoutValue: Pair[] | null = [];
   /** The latest object whose names are keys. */
   private latest = emptyObject;
+  private pieces = 0;
+  /** Why the first object is not a record. It is read as settings, unless another object follows. */
+  private recordError: ProaError | null = null;
+  /** Says that the only object can be a record or settings. */
+  private loneNotes: readonly string[] = [];
 
   /** If `from` is null, each record's format is detected from its fields. */
   constructor(
     private readonly chunks: AsyncIterable<Uint8Array>,
     private readonly from: JsonFormat | null,
+    private readonly file: string,
   ) {
     this.splitter = new JsonSplitter(from !== "json");
     this.form = from ?? "proa";
@@ -69,7 +77,7 @@ export class JsonSource implements Source {
   get notes(): readonly string[] {
     // The lines may be a Consul export without `flags`.
     const encoded = "warning: all values look like base64, and were not decoded; --from consul decodes them";
-    return this.lineValues.isLikely ? [encoded] : [];
+    return [...this.loneNotes, ...(this.lineValues.isLikely ? [encoded] : [])];
   }
 
   get exportPrefix(): Uint8Array {
@@ -123,7 +131,10 @@ export class JsonSource implements Source {
   }
 
   private read(piece: ParsedPiece): readonly Pair[] {
-    const { value, text, line, position } = piece;
+    const { value, line, position } = piece;
+    if (this.recordError !== null) throw this.recordError;
+    this.pieces++;
+    this.loneNotes = [];
     if (this.from !== "json" && position === "alone") {
       if (this.frame.consume(value, line)) return [];
       if (isResponseEnvelope(value)) {
@@ -143,6 +154,41 @@ export class JsonSource implements Source {
       this.otherGap ??= wrappedGap(value, line);
       return wrapped.map((record) => pairOf(record, line));
     }
+    const mayBeLone = this.from === null && this.pieces === 1 && position === "alone";
+    return mayBeLone ? this.readFirstObject(piece) : this.readObject(piece);
+  }
+
+  /** A setting may be named `key`, like the field of a record. */
+  private readFirstObject(piece: ParsedPiece): readonly Pair[] {
+    const { value, text, line } = piece;
+    const object = { value, text, file: this.file };
+    try {
+      const pairs = this.readObject(piece);
+      if (this.form !== "json" && mayHoldSettings(object))
+        this.loneNotes = ["the object was read as one record; --from json makes a key of each of its names"];
+      return pairs;
+    } catch (error) {
+      if (!(error instanceof ProaError) || !holdsSettings(object)) throw error;
+      this.recordError = error;
+    }
+    this.form = "json";
+    this.nulls.length = 0;
+    this.latest = { names: new Set(Object.keys(value)), pairs: this.readMembers(piece) };
+    if (Object.keys(value).some((name) => name.toLowerCase() === "value"))
+      this.loneNotes = [`line ${line} was read as settings, not as a record; --from json confirms that`];
+    return [];
+  }
+
+  private readMembers({ value, text, line }: ParsedPiece): readonly Pair[] {
+    for (const [name, member] of Object.entries(value)) {
+      if (member === null) this.nulls.push(name);
+      this.hasNested ||= isRecord(member);
+    }
+    return memberPairs(value, text, line);
+  }
+
+  private readObject(piece: ParsedPiece): readonly Pair[] {
+    const { value, text, line, position } = piece;
     this.form = this.from ?? this.detectFormat(piece);
     if (this.form === "etcd") return this.withValues(etcdPair(value, line), "value" in value);
     if (this.form === "consul") return [consulPair(value, line)];
@@ -151,11 +197,7 @@ export class JsonSource implements Source {
       throw badLine(line, "the fields key and value must be lowercase", hint);
     }
     if (this.form === "json" && position === "alone") {
-      for (const [name, member] of Object.entries(value)) {
-        if (member === null) this.nulls.push(name);
-        this.hasNested ||= isRecord(member);
-      }
-      const pairs = memberPairs(value, text, line);
+      const pairs = this.readMembers(piece);
       return this.from === null ? this.releasePrevious(Object.keys(value), pairs, line) : pairs;
     }
     if (typeof value["key"] === "string" && value["value"] === null) {

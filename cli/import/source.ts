@@ -53,7 +53,7 @@ export async function sourceOf(
     return documentSource(all, from, options);
   if (from === null ? isJson(text) : isJsonFormat(from)) {
     if (flatten && (from ?? "json") === "json") return documentSource(all, "json", options);
-    return new JsonSource(all, from !== null && isJsonFormat(from) ? from : null);
+    return new JsonSource(all, from !== null && isJsonFormat(from) ? from : null, file);
   }
   // A value may hold what looks like a header. Excel writes sep=; above a table.
   if (from === "env" || (from === null && (first === "" || isAssignment(first)) && !/^"?sep=[,;|\t]"?$/i.test(first)))

@@ -72,3 +72,31 @@ test("ordinary input has no notes", async () => {
   ])
     expect([content, await messagesOf(content)]).toEqual([content, []]);
 });
+
+test("a single JSON object with a setting named key is read as settings", async () => {
+  for (const file of ["-", "push.json"]) {
+    for (const settings of [
+      { app_id: "12", key: "abc", secret: "def" },
+      { key: "abc", flags: "-v", host: "h" },
+      { key: "abc", value: "1", host: "h", port: "80" },
+      { Key: "abc", Value: "1", Host: "h", Port: "80" },
+    ]) {
+      const expected = Object.entries(settings).map((entry) => entry.join("="));
+      expect(await importedFrom(JSON.stringify(settings), null, { file })).toEqual(["json", ...expected]);
+    }
+  }
+  const record = '{"key":"a","value":"1"}';
+  expect(await importedFrom(record, null, { file: "a.json" })).toEqual(["proa", "a=1"]);
+  expect(await messagesOf(record, null, { file: "a.json" })).toEqual([expect.stringContaining("--from json")]);
+});
+
+test("a mistyped record is not read as settings", async () => {
+  for (const [file, content] of [
+    ["a.json", '{"key":"a","vaule":"1"}'],
+    ["a.json", '{\n"key":"a","value":"1","tll":"5s"}'],
+    ["a.json", '[{"key":"a","secret":"1"}]'],
+    ["a.jsonl", '{"key":"a","secret":"1"}'],
+    ["-", '{"key":"a","secret":"1"}\n{"key":"b","value":"1"}'],
+  ] as const)
+    expect(await importedFrom(content, null, { file })).toContain("line 1: there is no field");
+});

@@ -81,7 +81,7 @@ test("ambiguous or malformed input is rejected with its cause", async () => {
     ["a.csv", "Schlüssel;Mein Wert\na;1", "--key-column and --value-column"],
     ["a.csv", "api_key,secret_value\nb,2", "no column"],
     ["a.csv", "key,dev,prod\na,1,2", "it has no value column"],
-    ["-", '{"key":"a","secret":"b"}', "--from json"],
+    ["a.jsonl", '{"key":"a","secret":"b"}', "--from json"],
   ] as const)
     expect(await importedFrom(content, null, { file })).toContain(cause);
 });
