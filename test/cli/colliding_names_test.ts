@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { join } from "node:path";
+import { probesOf } from "../../cli/export/twin_names.ts";
 import type { Client } from "../../src/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { execFileSync } from "../helpers/child_process.ts";
@@ -181,11 +182,22 @@ testScene("the file system decides which names collide", async ({ change, sync, 
     ["\u00c4", "\u00e4"],
     ["ss", "\u00df"],
     ["k", "\u212a"],
+    ["Route.YML", "route.yml"],
+    [`L${"x".repeat(254)}`, `l${"x".repeat(254)}`],
+    ["M".repeat(255), "m".repeat(255)],
   ];
   await change(Object.fromEntries(pairs.flat().map((name) => [name, name])));
   const kept = pairs.flatMap(([first, second]) => (merges(cwd, first, second) ? [first] : [first, second]));
   expect((await sync()).match(/skipped/g).length).toBe(2 * pairs.length - kept.length);
   expect(Object.values(tree()).sort()).toEqual(kept.sort());
+});
+
+test("the files that test similar names are hidden, and have no extension", () => {
+  const filesOf = (...names: string[]) => probesOf(names).map(({ file }) => file);
+  expect(filesOf("App.yml", "app.yml")).toEqual([".A~", ".a~"]);
+  expect(filesOf("a.yml", "A.YML")).toEqual([".a.yml~", ".A.YML~"]);
+  expect(filesOf("caf\u00e9.yml", "cafe\u0301.yml")).toEqual([".\u00e9~", ".e\u0301~"]);
+  expect(filesOf("a.yml", "a.yml.")).toEqual([".~", ".~."]);
 });
 
 testScene("an export names the colliding keys, and writes nothing", async ({ change, proa, cwd }) => {

@@ -184,6 +184,16 @@ test("the next run removes the temporary files of a killed one, and no others", 
     expect(tree()).toEqual({ "sub/a": "1", "..proa1234.abcdef.tmp": "secret" });
   }));
 
+test("keys whose names no file system merges create only their files and temporary files", () =>
+  withScene(async ({ client, watch, at }) => {
+    await putAll(client, { "a.yml": "1", "b.yml": "2" });
+    const created = new Set<string>();
+    const watcher = fs.watch(at("out"), (_event, name) => created.add(name));
+    await watch(once);
+    await until(() => created.has("b.yml")).finally(() => watcher.close());
+    expect([...created].filter((name) => !/^\.\.proa(?:-watch-|.*\.tmp$)/.test(name))).toEqual(["a.yml", "b.yml"]);
+  }));
+
 test("a directory that is removed during the watch is written again, and a file in its place is an error", () =>
   withScene(async ({ client, watch, at, tree }) => {
     await putAll(client, { a: "1", b: "1" });

@@ -1,6 +1,6 @@
 /** Which names of `proa kv watch --write` lead to one file or directory, as `Token` and `token` do on a Mac. */
 import * as fs from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { twinReason, twinsOf } from "../../export/twin_names.ts";
 import { isSkippedName } from "../../import/directory.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
@@ -87,10 +87,10 @@ interface PartialPath {
 
 /**
  * Under FUSE, Linux remembers the other spellings of a removed name for a while, and reports that they exist. An attempt to
- * create `path` makes it ask the file system again.
+ * create `path` makes it ask the file system again. A hard link to a directory always fails, so a reader sees nothing.
  */
 export function forgetRemoved(path: string): void {
-  if (fs.existsSync(path) && orNull(() => fs.mkdirSync(path)) !== null) fs.rmdirSync(path);
+  if (fs.existsSync(path)) orNull(() => fs.linkSync(dirname(path), path));
 }
 
 function withoutSlash(name: string): string {
