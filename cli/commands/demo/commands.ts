@@ -36,6 +36,7 @@ const foreground = command({
     "even by a listener on all addresses, all of them move.",
   options: { nodes, transport, secure, etcdPort, dir },
   timeLimit: "served",
+  queuesOutput: true,
   examples: [
     { command: "proa demo", description: "three nodes, until Ctrl-C" },
     { command: "proa demo --nodes 5", description: "five nodes, which tolerate two failures" },
