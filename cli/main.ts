@@ -53,7 +53,7 @@ export async function main(runtime: Runtime): Promise<never> {
     invocation = await parseArguments(argv, exactArgv);
     if (invocation.kind === "run" && invocation.command.programIn !== undefined) await runtime.launcher();
     if (invocation.kind === "run" && traitsOf(invocation.command, invocation.input).queuesOutput)
-      (await import("./output/queued_output.ts")).queueOutput();
+      (await import("./output/queued_output.ts")).queueOutput({ appends: invocation.command.runsNode === true });
     releaseWarnings();
     // A node may re-execute itself, which would discard a signal that is caught but not yet handled.
     if (invocation.kind !== "run" || invocation.command.runsNode !== true) exitOnStopSignals();

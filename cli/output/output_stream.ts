@@ -3,13 +3,12 @@
  * The target is never replaced.
  */
 import { closeSync, constants, openSync, statSync } from "node:fs";
-import { resolve } from "node:path";
 import { isatty } from "node:tty";
 import { writeFully } from "../process/descriptors.ts";
-import { linkChain } from "../../src/lib/atomic_file.ts";
 import { errorCode, orNull, writeError } from "../../src/lib/system_errors.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { descriptorNamedBy } from "../../src/runtime/descriptor_path.ts";
 
 const stdout = 1;
 
@@ -76,14 +75,7 @@ export function namesStdout(path: string): boolean {
 
 /** The open descriptor that `path` refers to, directly or through symlinks; null for any other path. */
 export function inheritedDescriptor(path: string): number | null {
-  if (path === "-") return stdout;
-  for (const at of linkChain(resolve(path))) {
-    if (at === "/dev/stdout") return stdout;
-    if (at === "/dev/stderr") return 2;
-    const number = /^\/(?:dev|proc\/(?:self|thread-self|(\d+)))\/fd\/(\d+)$/.exec(at);
-    if (number !== null && (number[1] === undefined || Number(number[1]) === process.pid)) return Number(number[2]);
-  }
-  return null;
+  return path === "-" ? stdout : descriptorNamedBy(path);
 }
 
 async function openForWriting(path: string, deadline: number): Promise<number> {

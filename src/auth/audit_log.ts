@@ -42,6 +42,7 @@ export class AuditLog {
   /** The lines for a pipe, a socket or a terminal. */
   private readonly queue = new LineQueue({
     tryWrite: (bytes) => this.target.tryWrite(bytes),
+    file: () => this.target.file,
     lengthMax: waitingBytesMax,
     onLost: (count, error) => this.dropLines(count, errorCode(error) ?? "its reader is too slow"),
     onResumed: () => {

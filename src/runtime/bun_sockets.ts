@@ -9,12 +9,14 @@ export function openSocketFunctions(): SocketFunctions {
     socket: { args: ["i32", "i32", "i32"], returns: "i32" },
     sendto: { args: ["i32", "ptr", "u64", "i32", "ptr", "u32"], returns: "i64" },
     poll: { args: ["ptr", "u64", "i32"], returns: "i32" },
+    fcntl: { args: ["i32", "i32", "i32"], returns: "i32" },
     close: { args: ["i32"], returns: "i32" },
   });
   return {
     socket: symbols.socket,
     sendto: (...args) => Number(symbols.sendto(...args)),
     poll: symbols.poll,
+    fcntl: symbols.fcntl,
     close: symbols.close,
   };
 }

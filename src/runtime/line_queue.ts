@@ -1,6 +1,7 @@
 /**
  * Holds the lines that a reader has not accepted yet, so that the writer never waits for it. A full queue drops its
  * oldest lines, because the newest lines explain an exit. The exit of the process waits only while a reader advances.
+ * Queues that write to one file take turns, so that no line begins inside another.
  */
 import process from "node:process";
 import { RingQueue } from "../lib/ring_queue.ts";
@@ -9,6 +10,8 @@ import { atomicWriteBytesMax, type TryWrite } from "./non_blocking.ts";
 
 export interface LineQueueOptions {
   readonly tryWrite: TryWrite;
+  /** Identifies the file that `tryWrite` currently writes to. */
+  readonly file: () => string;
   /** The limit for waiting lines, in characters. */
   readonly lengthMax: number;
   /** Called for dropped lines. `error` is that of the write; null if the reader is too slow. */
@@ -32,6 +35,10 @@ const none = new Uint8Array();
 
 /** The queues that have waiting lines. */
 const backlogged = new Set<LineQueue>();
+/** The queue that has begun a batch and not finished it, by file. */
+const turns = new Map<string, LineQueue>();
+/** The files that end inside a line of a closed queue. */
+const cutFiles = new Set<string>();
 
 export class LineQueue {
   private readonly lines = new RingQueue<string>();
@@ -73,7 +80,7 @@ export class LineQueue {
     this.untriedLength = 0;
     let hasAdvanced = false;
     try {
-      while (!this.isEmpty && this.writeBatch()) hasAdvanced = true;
+      while (!this.isEmpty && this.advance()) hasAdvanced = true;
     } finally {
       this.isFlushing = false;
       this.pauseMs = hasAdvanced ? retryMs.first : Math.min(2 * this.pauseMs, retryMs.longest);
@@ -85,20 +92,30 @@ export class LineQueue {
   /** Repeats the beginning of a partly written line, for a new reader. */
   restartLine(): void {
     this.writtenBytes = this.batch.subarray(0, this.writtenBytes).lastIndexOf(0x0a) + 1;
+    this.endTurn();
   }
 
   /** Waits for the reader as the exit does, and then drops the remaining lines. */
   async close(): Promise<void> {
     for (const pauseMs of drainPauses(new Set([this]))) await sleep(pauseMs);
+    if ((this.batch[this.writtenBytes - 1] ?? 0x0a) !== 0x0a) cutFiles.add(this.options.file());
     let count = this.discardBatch();
     while (this.lines.length > 0) count += lineCount(this.shift());
     this.scheduleRetry();
     if (count > 0) this.lose(count, null);
   }
 
-  /** False if the reader accepts nothing. */
-  private writeBatch(): boolean {
+  /** Finishes the batch of another queue first. False if the reader accepts nothing. */
+  private advance(): boolean {
+    const file = this.options.file();
+    const writer = turns.get(file) ?? this;
+    return (writer === this || !writer.isFlushing) && writer.writeBatch(file);
+  }
+
+  private writeBatch(file: string): boolean {
     if (this.batch.length === 0) this.batch = this.nextBatch();
+    if (cutFiles.delete(file)) this.batch = Uint8Array.from([0x0a, ...this.batch]);
+    turns.set(file, this);
     try {
       const count = this.options.tryWrite(this.batch.subarray(this.writtenBytes));
       this.writtenBytes += count;
@@ -107,6 +124,7 @@ export class LineQueue {
       this.lose(this.discardBatch(), error);
       return true;
     }
+    this.endTurn();
     this.batch = this.lost === 0 ? none : this.takeNotice();
     this.writtenBytes = 0;
     return true;
@@ -132,7 +150,12 @@ export class LineQueue {
   private discardBatch(): number {
     const count = this.batch.subarray(this.writtenBytes).filter((byte) => byte === 0x0a).length;
     [this.batch, this.writtenBytes] = [none, 0];
+    this.endTurn();
     return count;
+  }
+
+  private endTurn(): void {
+    for (const [file, queue] of turns) if (queue === this) turns.delete(file);
   }
 
   private lose(count: number, error: unknown): void {

@@ -7,12 +7,14 @@ import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import process from "node:process";
 import { onNode } from "../lib/on_node.ts";
 import { orNull } from "../lib/system_errors.ts";
-import { openSocketFunctions as openOnBun } from "./bun_sockets.ts";
-import { openSocketFunctions as openOnDeno } from "./deno_sockets.ts";
+import { mayUseLinux, openCLibrary } from "./c_library.ts";
 import { IoThread } from "./io_thread.ts";
 import { sendFlags, type SocketFunctions } from "./unix_datagram.ts";
 
-/** Returns the number of bytes written, which is 0 while the reader accepts none. Throws the system error. */
+/**
+ * Returns the number of bytes written, which is 0 while the reader accepts none. The next call must pass a view of the
+ * remaining bytes, unless they are given up. Throws the system error.
+ */
 export type TryWrite = (bytes: Uint8Array) => number;
 
 /** PIPE_BUF on Linux: a pipe accepts a write of up to this size completely or not at all. */
@@ -22,26 +24,15 @@ export const atomicWriteBytesMax = 4096;
 const terminalMultiplexer = 0x502;
 const POLLOUT = 4;
 
-declare const Deno: { permissions: { querySync(permission: { name: "ffi" }): { readonly state: string } } };
-
-/** A writer for stdout or stderr. Null for a regular file, and if this system or runtime can only block. */
-export function nonBlockingWriter(descriptor: 1 | 2): TryWrite | null {
-  if (fstatSync(descriptor).isFile()) return null;
+/** A writer for an inherited descriptor. Null for a regular file, and if this system or runtime can only block. */
+export function nonBlockingWriter(descriptor: number): TryWrite | null {
+  const status = fstatSync(descriptor);
+  if (status.isFile()) return null;
   const own = reopenNonBlocking(descriptor, constants.O_WRONLY);
   if (own !== null) return (bytes) => tryWrite(own, bytes);
   if (onNode) return process.platform === "win32" ? null : switchingWriter(descriptor);
-  if (!mayUseLinux()) return threadWriter(descriptor);
-  try {
-    return pollingWriter(descriptor, "Deno" in globalThis ? openOnDeno() : openOnBun());
-  } catch {
-    return null; // a memory limit leaves no room for compiled code
-  }
-}
-
-/** Without the permission, Deno would prompt for /proc and for the C library. */
-function mayUseLinux(): boolean {
-  if (process.platform !== "linux") return false;
-  return !("Deno" in globalThis) || Deno.permissions.querySync({ name: "ffi" }).state === "granted";
+  const system = status.isSocket() ? openCLibrary() : null;
+  return system === null ? threadWriter(descriptor) : socketWriter(descriptor, system);
 }
 
 /**
@@ -64,8 +55,11 @@ export function tryWrite(descriptor: number, bytes: Uint8Array): number {
   return orNull(() => writeSync(descriptor, bytes), "EAGAIN") ?? 0;
 }
 
-/** A socket has a non-blocking call. A pipe or terminal of another user is written once the system reports free space. */
-function pollingWriter(descriptor: number, system: SocketFunctions): TryWrite {
+/**
+ * Only a socket has a non-blocking call. Free space in a terminal may be too small for a line, and another process may
+ * take that of a pipe, so `poll` does not make their writes safe.
+ */
+function socketWriter(descriptor: number, system: SocketFunctions): TryWrite {
   const request = new Uint8Array(Int32Array.of(descriptor, POLLOUT).buffer); // a little-endian `struct pollfd`
   return (bytes) => {
     const sent = system.sendto(descriptor, bytes, bytes.length, sendFlags, null, 0);
@@ -77,52 +71,44 @@ function pollingWriter(descriptor: number, system: SocketFunctions): TryWrite {
 
 /**
  * A write waits briefly for its thread, so that the line precedes what a job or the other stream prints next. These waits
- * take at most `share` of the time, and `burstMs` at once. The exit waits `exitMs` for the last write.
+ * take at most `share` of the time, and `burstMs` at once.
  */
-const threadWait = { share: 0.1, burstMs: 20, exitMs: 3000 } as const;
+const threadWait = { share: 0.1, burstMs: 20 } as const;
 
-const threadWriters = new Map<number, TryWrite | null>();
-
-/** One thread serves all writers of `descriptor`. The error of a write that ends late is thrown by the next write. */
+/** Reports bytes only once the thread has written them, so that the caller knows which lines a stall has cost. */
 function threadWriter(descriptor: number): TryWrite | null {
-  if (!threadWriters.has(descriptor)) {
-    const thread = IoThread.start(descriptor);
-    threadWriters.set(descriptor, thread && writerOfThread(thread));
-  }
-  return threadWriters.get(descriptor) ?? null;
-}
-
-function writerOfThread(thread: IoThread): TryWrite {
-  let [creditMs, creditedAt]: [number, number] = [threadWait.burstMs, performance.now()];
-  let [isPending, hasRefused] = [false, false];
-  /** Whether the last write has ended. Throws its error, once. */
-  const settle = (waitMs: number): boolean => {
-    if (isPending && thread.wait(waitMs)) {
-      isPending = false;
-      thread.result();
-    }
-    return !isPending;
-  };
-  // The queue of a refused writer has already waited for the reader.
-  process.on("exit", () => void thread.wait(hasRefused ? 0 : threadWait.exitMs));
-  return (bytes) => {
-    hasRefused = !settle(0);
-    if (hasRefused) return 0;
-    const count = thread.beginWrite(bytes);
-    isPending = true;
+  const thread = IoThread.start(descriptor);
+  if (thread === null) return null;
+  let creditMs: number = threadWait.burstMs;
+  let creditedAt = performance.now();
+  const waitBriefly = (): void => {
     const now = performance.now();
     creditMs = Math.min(threadWait.burstMs, creditMs + (now - creditedAt) * threadWait.share);
     creditedAt = now;
-    settle(Math.max(0, creditMs));
+    thread.wait(Math.max(0, creditMs));
     creditMs -= performance.now() - now;
-    return count;
+  };
+  /** The buffer of the write that has not been reported yet. */
+  let pending: ArrayBufferLike | null = null;
+  return (bytes) => {
+    if (pending !== bytes.buffer) {
+      if (!thread.wait(0)) return 0; // a write that was given up
+      thread.beginWrite(bytes.subarray(0, atomicWriteBytesMax));
+      pending = bytes.buffer;
+      waitBriefly();
+    }
+    if (!thread.wait(0)) return 0;
+    pending = null;
+    return thread.result().length;
   };
 }
 
 /** Node.js cannot call the C library, so it leaves the blocking mode for the duration of each write. */
-function switchingWriter(descriptor: 1 | 2): TryWrite | null {
-  const stream: object = descriptor === 1 ? process.stdout : process.stderr;
-  const handle = (stream as { readonly _handle?: { setBlocking(isBlocking: boolean): void } })["_handle"];
+function switchingWriter(descriptor: number): TryWrite | null {
+  const stream: { readonly _handle?: { setBlocking(isBlocking: boolean): void } } | null = orNull(() =>
+    streamOf(descriptor),
+  );
+  const handle = stream?.["_handle"];
   if (handle === undefined) return null;
   handle.setBlocking(true); // the creation of the stream has changed the mode
   return (bytes) => {
@@ -133,4 +119,13 @@ function switchingWriter(descriptor: 1 | 2): TryWrite | null {
       handle.setBlocking(true);
     }
   };
+}
+
+/** Throws an error with a code unless `descriptor` is a standard stream, a terminal, a pipe or a stream socket. */
+function streamOf(descriptor: number): object {
+  if (descriptor === 1) return process.stdout;
+  if (descriptor === 2) return process.stderr;
+  const { isatty, WriteStream } = process.getBuiltinModule("node:tty");
+  const { Socket } = process.getBuiltinModule("node:net");
+  return isatty(descriptor) ? new WriteStream(descriptor) : new Socket({ fd: descriptor, readable: false });
 }

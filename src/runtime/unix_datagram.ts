@@ -14,6 +14,7 @@ export interface SocketFunctions {
     addressLength: number,
   ): number;
   poll(requests: Uint8Array, count: number, timeoutMs: number): number;
+  fcntl(descriptor: number, command: number, argument: number): number;
   close(descriptor: number): number;
 }
 

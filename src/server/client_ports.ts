@@ -3,11 +3,13 @@ import { accessSync, closeSync, constants, existsSync, lstatSync, openSync, rmSy
 import { dirname, resolve } from "node:path";
 import { AuditLog } from "../auth/audit_log.ts";
 import type { Logger } from "../lib/logger.ts";
-import { errorCode, wrapWriteErrors } from "../lib/system_errors.ts";
+import { errorCode, orNull, wrapWriteErrors } from "../lib/system_errors.ts";
 import { formatHostPort } from "../api/server_list.ts";
 import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import { type FileReport, machineOf } from "../runtime/host_statistics.ts";
+import { descriptorNamedBy } from "../runtime/descriptor_path.ts";
+import { descriptorAt } from "../runtime/inherited_output.ts";
 import { serviceLimitsFor } from "../service/limits.ts";
 import { rejectObstacles, snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
@@ -39,8 +41,13 @@ interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
 export async function checkClientFiles({ data, auditLog, etcdMember }: NodeSettings, logger: Logger): Promise<void> {
   const tls = etcdMember?.clientTls ?? null;
   if (tls !== null) new (await import("../net/tls/node_tls.ts")).NodeTls(tls, logger, () => false);
-  if (auditLog === undefined || !existsSync(data)) return; // the start may create the log's directory
+  if (auditLog === undefined) return;
   const path = resolve(auditLog);
+  if (descriptorAt(path) !== null) return; // its file may belong to another user
+  // A file of the node could otherwise get the number of a closed descriptor.
+  if (descriptorNamedBy(path) !== null)
+    return wrapWriteErrors(`the audit log ${path}`, () => accessSync(path, constants.W_OK), auditHint);
+  if (!existsSync(data)) return; // the start may create the log's directory
   const check = (): void => {
     if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) closeSync(openSync(path, "a"));
     accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
@@ -62,7 +69,7 @@ export async function openClientPorts(
   running.defer(containInternalErrors(logger));
   const { host: hostname, port } = bound.service;
   const { auditLog = "" } = settings;
-  let isUnusedAuditLog = !existsSync(auditLog);
+  let isUnusedAuditLog = orNull(() => lstatSync(auditLog)) === null; // without /proc, /dev/stdout is a broken link
   const audit = auditOf(settings, logger);
   running.defer(async () => {
     await audit?.close();

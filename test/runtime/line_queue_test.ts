@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { LineQueue } from "../../src/runtime/line_queue.ts";
+import { LineQueue, type LineQueueOptions } from "../../src/runtime/line_queue.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { runFile } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -14,8 +14,10 @@ import { firstOutput } from "../helpers/first_output.ts";
 /** A reader that accepts `room` more bytes, or fails with `error`. */
 function newReader(lengthMax: number) {
   const reader = { text: "", room: 0, lost: 0, error: null };
-  const queue = new LineQueue({
+  const file = crypto.randomUUID();
+  const options: LineQueueOptions = {
     lengthMax,
+    file: () => file,
     tryWrite(bytes) {
       if (reader.error !== null) throw reader.error;
       const accepted = Buffer.from(bytes.subarray(0, reader.room));
@@ -25,8 +27,9 @@ function newReader(lengthMax: number) {
     },
     onLost: (count) => (reader.lost += count),
     onResumed: (count) => queue.write(`lost ${count}\n`),
-  });
-  return { reader, queue };
+  };
+  const queue = new LineQueue(options);
+  return { reader, queue, other: new LineQueue(options) };
 }
 
 test("a full queue finishes its partial line, and reports the dropped lines in their place", async () => {
@@ -48,13 +51,23 @@ test("the lines of failed writes are reported once a write succeeds", () => {
   expect([reader.text, reader.lost]).toEqual(["c\nlost 2\n", 2]);
 });
 
+test("a queue begins no line inside the line of another queue of its file", () => {
+  const { reader, queue, other } = newReader(100);
+  reader.room = 3;
+  queue.write("audit\n");
+  reader.room = Infinity;
+  other.write("log\n");
+  queue.flush();
+  expect(reader.text).toBe("audit\nlog\n");
+});
+
 const source = (name: string) => JSON.stringify(fileURLToPath(new URL(`../../src/runtime/${name}`, import.meta.url)));
 const program = `
   import { writeSync } from "node:fs";
   import process from "node:process";
   import { LineQueue } from ${source("line_queue.ts")};
   import { nonBlockingWriter } from ${source("non_blocking.ts")};
-  const queue = new LineQueue({ tryWrite: nonBlockingWriter(1), lengthMax: Infinity });
+  const queue = new LineQueue({ tryWrite: nonBlockingWriter(1), file: () => "1", lengthMax: Infinity });
   let count = 0;
   while (queue.isEmpty || count % 5000 !== 0) queue.write(String(count++).padStart(99) + "\\n");
   writeSync(2, count + " " + process.pid);
@@ -110,7 +123,7 @@ async function withoutLinux(body: string, line: string, directory: string) {
 
 const fillLog = (path: string): string => `
   const log = new LogTarget("${path}", 0o600);
-  const queue = new LineQueue({ tryWrite: (bytes) => log.tryWrite(bytes), lengthMax: Infinity });
+  const queue = new LineQueue({ tryWrite: (bytes) => log.tryWrite(bytes), file: () => log.file, lengthMax: Infinity });
   let count = 0;
   while (count < 20_000) queue.write(String(count++).padStart(99) + "\\n");
   writeSync(2, queue.isEmpty ? "written" : "queued");`;
@@ -133,3 +146,24 @@ test("outside Linux, a log in a named pipe waits for no reader", () =>
     const body = `${fillLog("log")} process.kill(process.pid, "SIGKILL");`;
     expect((await withoutLinux(body, 'mkfifo log && exec "$@"', directory)).report).toBe("queued");
   }));
+
+for (const [path, line, before] of [
+  ["/dev/stdout", '"$@" >log 2>&1', ""],
+  ["log", '"$@" 2>log', ""],
+  ["/dev/fd/3", 'echo earlier >log; "$@" 3<>log 2>&3', "earlier\n"],
+]) {
+  linuxTest(`a log at ${path} and stderr do not overwrite each other after ${line}`, () =>
+    inTempDirectory(async (cwd) => {
+      writeFileSync(
+        join(cwd, "program.ts"),
+        `import { writeSync } from "node:fs";
+        import { appenderOf } from ${source("appending.ts")};
+        import { LogTarget } from ${source("log_target.ts")};
+        new LogTarget("${path}", 0o600).tryWrite(new TextEncoder().encode("audit\\n"));
+        writeSync(appenderOf(2)(), "log\\n");`,
+      );
+      await once(spawn("bash", ["-c", line, "bash", ...runFile, "program.ts"], { cwd }), "close");
+      expect(readFileSync(join(cwd, "log"), "utf8")).toBe(`${before}audit\nlog\n`);
+    }),
+  );
+}

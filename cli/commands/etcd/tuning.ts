@@ -96,14 +96,15 @@ function writerTo(target: string): (line: string) => void {
       "check --log-outputs",
     );
   }
-  const queue = queueFor(target, (bytes) => {
+  const tryWrite = (bytes: Uint8Array): number => {
     try {
       return log.tryWrite(bytes);
     } catch {
       err(Buffer.from(bytes).toString()); // A full log disk must not stop the node.
       return bytes.length;
     }
-  });
+  };
+  const queue = queueFor(target, { tryWrite, file: () => log.file });
   return (line) => queue.write(line);
 }
 

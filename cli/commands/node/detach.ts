@@ -27,19 +27,20 @@ import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { wrapWriteErrors } from "../../../src/lib/system_errors.ts";
 import { readPemFile } from "../../../src/net/tls/pem.ts";
 import { readClusterKey } from "../../../src/transport/mod.ts";
+import { descriptorNamedBy } from "../../../src/runtime/descriptor_path.ts";
+import { descriptorAt } from "../../../src/runtime/inherited_output.ts";
+import { queueOutput } from "../../output/queued_output.ts";
 
 const timeoutMsDefault = 60_000;
 /** How many of the node's latest warnings a timeout names. */
 const warningsMax = 4;
+const stderr = 2;
 
 /** Exits as the node does if it fails. A timeout or a signal leaves no process that `proa node stop` cannot find. */
 export async function startDetached(values: NodeValues, context: Context): Promise<never> {
   const { output, globals } = context;
   const timeoutMs = globals.timeoutMs ?? timeoutMsDefault;
-  if (/^\/dev\/(?:stdout|fd\/)/.test(values.auditLog ?? ""))
-    throw new ProaError("USAGE", `Cannot write the audit log to ${values.auditLog} with --detach`, {
-      hint: "specify a file, or /dev/stderr for the node's log",
-    });
+  if (values.auditLog !== undefined) prepareForAuditLog(values.auditLog);
   const pipes = readPipes(values);
   const data = resolve(values.data);
   const { log, descriptor } = openLog(data, context.env);
@@ -95,6 +96,16 @@ export async function startDetached(values: NodeValues, context: Context): Promi
   if (signal !== null || exit !== null) process.exit(signal ?? (exit || 1));
   const error = notReadyError(node, report, { data, timeoutMs, warnings: [...warnings].slice(-warningsMax) });
   throw error.with({ hint: [...error.hintParts, `; the log is ${log}`] });
+}
+
+/** The node inherits no descriptor of this command, whose own output may be redirected to the audit log. */
+function prepareForAuditLog(path: string): void {
+  const named = descriptorNamedBy(path);
+  if (named !== null && named !== stderr)
+    throw new ProaError("USAGE", `Cannot write the audit log to ${path} with --detach`, {
+      hint: "specify a file, or /dev/stderr for the node's log",
+    });
+  if (named === null && descriptorAt(path) !== null) queueOutput({ appends: true });
 }
 
 /** Adds the local address if the node is bound to another port or a specific host, where the advertised address may not lead. */
