@@ -10,7 +10,10 @@ import type { MemoryMode } from "./runtime.ts";
 type Settings = Readonly<Record<string, string>>;
 
 /** The version that accepts all settings, and that the executable contains. Any other version is asked first. */
-export const testedBunVersion: string = "1.4.5";
+export const testedBunVersion: string = "1.5.0";
+
+/** Bun 1.5 has no option for the maximum number of compiler threads. */
+const isBun14 = "bun" in process.versions && process.versions.bun.startsWith("1.4.");
 
 /** A trial takes about 10 ms. */
 const trialTimeoutMs = 5000;
@@ -41,7 +44,7 @@ const normal: Settings = {
   BUN_JSC_thresholdForOptimizeSoon: "300",
   // Compile on one thread. A new node compiles over a thousand functions, and more threads take the cores from its requests.
   BUN_JSC_minNumberOfWorklistThreads: "1",
-  BUN_JSC_maxNumberOfWorklistThreads: "1",
+  ...(isBun14 && { BUN_JSC_maxNumberOfWorklistThreads: "1" }),
   // Keep compiled code. By default, it is discarded when it has not run for a minute or two.
   BUN_JSC_codeBlockAgingLeaseMultiplier: "1000000",
   BUN_JSC_optimizedCodeAgingQuietAllocationMB: "0",

@@ -10,7 +10,7 @@ import { type FileSystemSize, fileSystemSize } from "../lib/file_system_size.ts"
 import { orNull } from "../lib/system_errors.ts";
 
 export interface ProcessStats {
-  /** The name and version of the runtime, such as `bun 1.4.5`. */
+  /** The name and version of the runtime, such as `bun 1.5.0`. */
   readonly runtime: string;
   /** When the process started, in seconds since 1970. */
   readonly startedAt: number;

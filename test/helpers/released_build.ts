@@ -65,6 +65,10 @@ export function releasedSources(released: Release): string {
     // These options take three quarters of the time of a build, and change no behaviour.
     const script = join(directory, "scripts", "build.ts");
     writeFileSync(script, readFileSync(script, "utf8").replaceAll(/"--(bytecode|sourcemap[=\w]*)",/g, ""));
+    // The pinned Bun no longer has this engine setting, and would not start with it.
+    const settings = join(directory, "src", "runtime", "bun_settings.ts");
+    if (!existsSync(settings)) return;
+    writeFileSync(settings, readFileSync(settings, "utf8").replace(/^ *BUN_JSC_maxNumberOfWorklistThreads:.*\n/m, ""));
   });
 }
 
