@@ -11,6 +11,7 @@ import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation }
 import { usageError } from "./parser/usage_error.ts";
 import { err, out, stdoutReader, warn, warnings } from "./output/output.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
+import type { Selection } from "./client/required_cluster.ts";
 import { securityOf } from "./client/security.ts";
 import { exitOnStopSignals, handleByDefault } from "./process/stop_signals.ts";
 import { onLostAccess } from "../src/lib/acl.ts";
@@ -77,6 +78,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
   switch (invocation.kind) {
     case "run": {
       const { command, input, globals } = invocation;
+      const { env, note } = await selectionFor(invocation, processContext.env);
       const isServer = command.timeLimit === "served";
       const traits = traitsOf(command, input);
       if (traits.endsWithReader) stdoutReader.onClosed = () => process.exit(0);
@@ -92,22 +94,20 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         ...(isServer && { PROA_TIMEOUT: "" }),
         ...(command.inSpace !== true && { PROA_SPACE: "" }),
       };
-      const given = resolveGlobals(globals, { ...processContext.env, ...ignoredVariables });
+      const given = resolveGlobals(globals, { ...env, ...ignoredVariables });
       const isInContext = globals.context !== undefined || traits.connects;
-      const resolve = (): Globals =>
-        isInContext ? globalsInContext(given, processContext.env, globals.context) : given;
-      const request = { env: processContext.env, name: globals.context };
+      const resolve = (): Globals => (isInContext ? globalsInContext(given, env, globals.context) : given);
+      const request = { env, name: globals.context };
       // A context may still be saved, but a variable never changes.
       const waits =
         command.waitsForContext === true && !needsConnectionVariable(connectionSettings(given, request.env), request);
       // The names come first: a context that a starting node saves between the two reads must count as new.
-      const earlierContexts = waits
-        ? new Set(unlessFailed(() => readContexts(processContext.env).contexts.keys()))
-        : undefined;
+      const earlierContexts = waits ? new Set(unlessFailed(() => readContexts(env).contexts.keys())) : undefined;
       const resolved = waits ? (unlessFailed(resolve) ?? given) : resolve();
       const space = command.inSpace === true ? resolved.space : null;
-      let context = createContext({ ...processContext, globals: { ...resolved, space } });
+      let context = createContext({ ...processContext, env, globals: { ...resolved, space } });
       for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
+      if (note !== null) context.output.note(note);
       if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
       if (resolved.connection !== undefined) context.output.trace(`using ${connectionVariable}`);
       const { timeoutMs } = context.globals;
@@ -121,6 +121,8 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       try {
         const authentication = await authenticate(context, { ...traits, isNode: command.runsNode === true });
         context = { ...context, authentication, credentialFlags: globals, resolveGlobals: resolve, earlierContexts };
+        if (globals.clusterId !== undefined)
+          await (await import("./client/required_cluster.ts")).requireCluster(globals.clusterId, context);
         if (command.timeLimit === "own") stopTimer?.();
         return await runCommand(command, input, context);
       } catch (error) {
@@ -167,6 +169,19 @@ async function authenticate(
   const mayAsk = asksPassword && (!isNode || (await import("node:tty")).isatty(0));
   const { signIn } = await import("./client/sign_in.ts");
   return { security, authorization: await signIn(context, { asksPassword: mayAsk }) };
+}
+
+/** The variables that select the connection. They are those of the shell, unless `--cluster-id` names another cluster. */
+async function selectionFor(
+  { command, input, globals }: Extract<Invocation, { readonly kind: "run" }>,
+  env: Environment,
+): Promise<Selection> {
+  if (globals.clusterId === undefined) return { env, note: null };
+  if (!traitsOf(command, input).connects) {
+    const name = `${command.path.join(" ")} with --cluster-id`;
+    throw usageError(name, "the command connects to no cluster", `omit --cluster-id; see ${helpCommand(command.path)}`);
+  }
+  return (await import("./client/required_cluster.ts")).selectConnection(globals.clusterId, globals, env);
 }
 
 async function requireHelpPage(path: readonly string[], env: Environment): Promise<string> {

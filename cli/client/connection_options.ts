@@ -1,8 +1,10 @@
 /** Passes the cluster, space and user of this command on to another command. Never includes a password or token. */
 import type { Context } from "../context.ts";
 import { environmentVariableOf } from "../parser/global_options.ts";
+import { clusterChoiceOf } from "./client.ts";
 import { connectionSettings } from "./contexts.ts";
 import { readContexts, type ConnectionSettings } from "../../src/client/contexts.ts";
+import { type Flag, shortClusterId } from "../../src/lib/connected_command.ts";
 
 /** As variables, for a child process. */
 export function connectionVariables({ globals, env }: Context): Readonly<Record<string, string>> {
@@ -10,11 +12,9 @@ export function connectionVariables({ globals, env }: Context): Readonly<Record<
   return Object.fromEntries([...options].map(([name, value]) => [environmentVariableOf(name) ?? name, value]));
 }
 
-type Flag = readonly [name: string, value: string];
-
 /**
- * As flags, for a printed command. Omits what the environment or the context provides, except for PROA_SPACE and
- * PROA_CONTEXT, which are often set for one command only.
+ * As flags, for a printed command. Omits what the environment or the context provides, except for the space and for
+ * PROA_CONTEXT, which is often set for one command only. {@link clusterFlag} stands in for the rest.
  */
 export function connectionFlags({ globals, env }: Context): readonly Flag[] {
   const { context, connection, isContextTyped } = globals;
@@ -22,12 +22,18 @@ export function connectionFlags({ globals, env }: Context): readonly Flag[] {
   const saved = publicOptions(connection ?? all?.contexts.get(context ?? "") ?? {});
   const flags = [...publicOptions(connectionSettings(globals, env))].flatMap(([name, value]): Flag[] => {
     const inherited = env[environmentVariableOf(name) ?? name] || saved.get(name);
-    if (name === "space" && value !== (saved.get(name) ?? "default")) return [["--space", value]];
+    if (name === "space") return value === "default" && !saved.has(name) ? [] : [["--space", value]];
     return value === (name === "user" ? inherited?.split(":")[0] : inherited) ? [] : [[`--${name}`, value]];
   });
   return context !== undefined && (isContextTyped === true || context !== all?.current)
     ? [["--context", context], ...flags]
     : flags;
+}
+
+/** Names the cluster that has responded to this command; null if none has. */
+export function clusterFlag(context: Context): Flag | null {
+  const { identity } = clusterChoiceOf(context);
+  return identity === null ? null : ["--cluster-id", shortClusterId(identity)];
 }
 
 /** As flags for another user, who has other contexts and credentials. The endpoints replace `--context`. */

@@ -4,7 +4,7 @@ import { demoServices } from "../../src/demo/demo_services.ts";
 import type { Context } from "../context.ts";
 
 /** The endpoints of this command, at least one. */
-export function endpointsOf(context: Context): readonly string[] {
+export function endpointsOf(context: Pick<Context, "globals" | "env">): readonly string[] {
   return explicitEndpoints(context) ?? demoServices(context.env)?.endpoints ?? defaultEndpoints;
 }
 

@@ -11,9 +11,10 @@ import { connectionFlags, connectionFlagsForOthers } from "./connection_options.
 import { connectionSettings } from "./contexts.ts";
 import { withPortDiagnosis } from "./replicate_ports.ts";
 import { stoppedNodeHint } from "./stopped_node.ts";
-import { clientCommandOf, withConnection } from "./suggested_commands.ts";
+import { clientCommandOf, targetFlags, withConnection } from "./suggested_commands.ts";
 import { connectionVariable, readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
+import { type Flag, mapCommands } from "../../src/lib/connected_command.ts";
 import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
 import { quoteLine, unsetCommand, optionWords, operandWords } from "../../src/lib/shell_quote.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
@@ -42,7 +43,9 @@ export async function explain(thrown: ProaError, failed: FailedCommand): Promise
   if (!failed.isClient) return error;
   const parts = [(await hintForCause(error, failed)) ?? error.hintParts].flat();
   if (parts.length === 0) return error;
-  const rendered = parts.flatMap((part) => (typeof part === "string" ? part : render(part, error, failed)));
+  // The cluster that has responded is not the one that the user wants.
+  const target = error.reason === "other_cluster" ? [] : targetFlags(parts, failed.context);
+  const rendered = mapCommands(parts, (command) => render(command, error, { ...failed, target }));
   return error.with({ hint: withoutRepeats(rendered) });
 }
 
@@ -198,17 +201,19 @@ async function ownerOf(readCertificate: () => string | undefined): Promise<strin
 }
 
 /** Completes a suggested command. Changes to users and roles after a denial are for an administrator to run. */
-function render({ command }: SuggestedCommand, { code }: ProaError, failed: FailedCommand): readonly HintPart[] {
-  const { context } = failed;
+function render(
+  suggested: SuggestedCommand,
+  { code }: ProaError,
+  failed: FailedCommand & { readonly target: readonly Flag[] },
+): readonly HintPart[] {
+  const { command } = suggested;
+  const { context, target } = failed;
   const isDenial = code === "FORBIDDEN" || code === "UNAUTHORIZED";
-  const isForOthers = isDenial && clientCommandOf(command)?.managesAccess === true;
+  const isForOthers = isDenial && clientCommandOf(suggested)?.managesAccess === true;
   const ownFlags = connectionFlags(context).filter(([flag]) => flag !== "--user" || code !== "UNAUTHORIZED");
   const words = code === "FORBIDDEN" ? widenGrant(command, failed) : fillPlaceholders(command, failed);
-  const connected = withConnection(
-    { command: words },
-    context,
-    isForOthers ? connectionFlagsForOthers(context) : ownFlags,
-  );
+  const connection = isForOthers ? connectionFlagsForOthers(context) : ownFlags;
+  const connected = withConnection({ command: words }, { connection, target });
   // Otherwise the command would send this user's PROA_PASSWORD, instead of asking for the right password.
   const ownUser = context.globals.user?.split(":")[0];
   const [flag, user] = (words.includes("--") ? words.slice(0, words.indexOf("--")) : words).slice(-2);

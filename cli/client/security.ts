@@ -12,7 +12,7 @@ import { demoServices } from "../../src/demo/demo_services.ts";
 const noFiles: TlsPaths = { ca: null, cert: null, key: null };
 
 /** The files that connections use; null for plain HTTP. */
-export function tlsPathsOf(context: Context): TlsPaths | null {
+export function tlsPathsOf(context: Pick<Context, "globals" | "env">): TlsPaths | null {
   const { globals, env } = context;
   if (globals.tls !== undefined) return globals.tls;
   const explicit = explicitEndpoints(context) ?? [];
@@ -23,7 +23,7 @@ export function tlsPathsOf(context: Context): TlsPaths | null {
 }
 
 /** The TLS settings for the cluster that `context` selects. */
-export async function securityOf(context: Context): Promise<Security> {
+export async function securityOf(context: Pick<Context, "globals" | "env">): Promise<Security> {
   const paths = tlsPathsOf(context);
   if (paths === null) return plainHttp;
   const { ClientFiles } = await import("../../src/net/tls/client_files.ts");

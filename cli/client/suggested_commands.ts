@@ -1,8 +1,12 @@
-/** Makes suggested commands go to the same cluster, space and user as the command that prints them. */
-import { type Hint, type HintPart, hintText, type SuggestedCommand } from "../../src/lib/errors.ts";
+/**
+ * Makes a suggested command act on the cluster and the space of the command that prints it, or fail. The command may be
+ * pasted into a shell with other variables and contexts.
+ */
+import { commandsIn, type Flag, hasFlag, isCommand, mapCommands, withFlags } from "../../src/lib/connected_command.ts";
+import { type Hint, hintText, type SuggestedCommand } from "../../src/lib/errors.ts";
 import { commands } from "../commands/index.ts";
 import type { Context } from "../context.ts";
-import { connectionFlags } from "./connection_options.ts";
+import { clusterFlag, connectionFlags } from "./connection_options.ts";
 import { type Command, traitsOf } from "../parser/command.ts";
 
 /** Prints a note that suggests a command. */
@@ -12,35 +16,43 @@ export function noteCommand(note: Hint, context: Context): void {
 
 /** The text of `hint`, with the connection flags in each command. */
 export function connectedText(hint: Hint, context: Context): string {
-  return hintText([hint].flat().map((part) => (typeof part === "string" ? part : withConnection(part, context))));
+  const flags = { connection: connectionFlags(context), target: targetFlags(hint, context) };
+  return hintText(mapCommands(hint, (command) => withConnection(command, flags)));
 }
 
-/** Adds those of `flags` that the command takes and does not have yet. A command that is no client stays as it is. */
+/**
+ * The flags that override the cluster and the space of the shell, for all commands of `hint`: one command may read what
+ * the next one writes. A hint that only reads stays short, unless the user has chosen a cluster and it has responded.
+ */
+export function targetFlags(hint: Hint, context: Context): readonly Flag[] {
+  const { space, endpoints, context: name } = context.globals;
+  const cluster = clusterFlag(context);
+  const mayChange = commandsIn(hint).some((command) => {
+    const declared = clientCommandOf(command);
+    return declared !== undefined && declared.readsOnly !== true;
+  });
+  if (!mayChange && (endpoints === null || cluster === null)) return [];
+  const spaceFlag: Flag = ["--space", space ?? "default"];
+  if (cluster !== null) return [spaceFlag, cluster];
+  return name === undefined ? [spaceFlag] : [["--context", name], spaceFlag];
+}
+
+/** Adds the flags that the command takes and does not have yet. A command that is no client stays as it is. */
 export function withConnection(
-  { command }: SuggestedCommand,
-  context: Context,
-  flags = connectionFlags(context),
+  command: SuggestedCommand,
+  { connection, target }: { readonly connection: readonly Flag[]; readonly target: readonly Flag[] },
 ): SuggestedCommand {
   const declared = clientCommandOf(command);
-  const end = command.includes("--") ? command.indexOf("--") : command.length;
-  const given = command.slice(0, end).map((word) => (word === "-e" ? "--endpoints" : word));
-  const added = flags.filter(([flag]) => !given.includes(flag) && (flag !== "--space" || declared?.inSpace === true));
-  return { command: command.toSpliced(end, 0, ...(declared === undefined ? [] : added.flat())) };
+  if (declared === undefined) return command;
+  const applies = ([name]: Flag): boolean => name !== "--space" || declared.inSpace === true;
+  const connected = withFlags(command, connection.filter(applies));
+  // A data directory identifies its own cluster, and such a command must work while no node responds.
+  return hasFlag(command, "--data") ? connected : withFlags(connected, target.filter(applies));
 }
 
-/** Marks the name of each client command in a line for a shell, which may also run other programs. */
-export function commandsInLine(line: string): Hint {
-  const words = line.split(" ");
-  const parts: HintPart[] = [];
-  while (words.length > 0) {
-    const path = clientCommandOf(words)?.path;
-    parts.push(" ", path === undefined ? (words.shift() ?? "") : { command: words.splice(0, 1 + path.length) });
-  }
-  return parts.slice(1);
-}
-
-/** The declaration of the command that a line runs, if that command connects to a cluster. */
-export function clientCommandOf([program, ...words]: readonly string[]): Command | undefined {
-  const declared = commands.findLast(({ path }) => program === "proa" && path.every((word, at) => words[at] === word));
+/** The declaration of a suggested command, if that command connects to a cluster. */
+export function clientCommandOf(command: SuggestedCommand): Command | undefined {
+  if (command.command[0] !== "proa") return undefined;
+  const declared = commands.findLast(({ path }) => isCommand(command, path.join(" ")));
   return declared !== undefined && traitsOf(declared).connects ? declared : undefined;
 }

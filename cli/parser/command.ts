@@ -63,6 +63,8 @@ export interface Command<
   readonly waitsForContext?: true;
   /** The errors that answer a question or a condition with no. `--quiet` reports them only by the exit status. */
   readonly negativeAnswers?: readonly ErrorCode[] | ((error: ProaError) => boolean);
+  /** Whether the command changes nothing. A hint may then suggest it without `--cluster-id`. */
+  readonly readsOnly?: true;
   /** Whether the command reads keys and then writes them, so that a suggested grant must allow both. */
   readonly readsThenWrites?: true;
   /** Whether the command sends a request for each of many keys, so that a suggested grant must cover their prefix. */

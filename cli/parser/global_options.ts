@@ -1,20 +1,21 @@
 /** The global flags, and the precedence of flag, environment variable and default. */
 import { flag, InvalidValueError, option, type Input, type OptionSpec } from "./command.ts";
 import { pathText } from "../../src/host/home_path.ts";
-import { choice, duration, spaceName, switchText, text } from "./values.ts";
+import { choice, clusterIdText, duration, spaceName, switchText, text } from "./values.ts";
 import { serviceList } from "../../src/api/endpoint_parsers.ts";
 import type { CredentialFlags, Environment, Globals } from "../context.ts";
 import { ProaError, errorWithout } from "../../src/lib/errors.ts";
 import { unsetCommand } from "../../src/lib/shell_quote.ts";
 import { secretsInRejected } from "../../src/lib/secrets.ts";
 
-/** The global flags. All but `--json`, `--version` and `--help` have an environment variable. */
+/** The global flags. All but `--cluster-id`, `--json`, `--version` and `--help` have an environment variable. */
 export const globalOptions = {
   endpoints: option("list", serviceList, "client ports to connect to, as host[:5001],… or https://host:port,…", {
     short: "e",
     defaultText: "the context, a running demo, or 127.0.0.1:5001,:5002,:5003",
   }),
   context: option("name", text, "the saved context to use", { defaultText: "the current context" }),
+  clusterId: option("id", clusterIdText, "act only on this cluster, and fail on any other; printed commands have it"),
   ca: option("file", pathText, "the CA certificates to trust; enables TLS", {
     defaultText: "ca.crt next to --cert, or the system trust store",
   }),
@@ -50,7 +51,7 @@ export const certKeyVariable = "PROA_CERT_KEY";
 /** The name of the environment variable for a global flag. */
 export function environmentVariableOf(name: string): string | null {
   if (name === "key") return certKeyVariable;
-  return ["json", "version"].includes(name) ? null : `PROA_${name.toUpperCase()}`;
+  return ["clusterId", "json", "version"].includes(name) ? null : `PROA_${name.toUpperCase()}`;
 }
 
 /** Resolves the effective values. Throws USAGE for an invalid variable or for conflicting flags. */

@@ -1,4 +1,5 @@
 /** Parsers for command-line values: those that node settings also use, and those that only commands need. */
+import { clusterIdDigitsMin } from "../../src/lib/connected_command.ts";
 import { InvalidValueError, type Parse, parseOrThrow } from "./command.ts";
 import { byteSize, durationBetween, idList, integer } from "../../src/lib/value_parsers.ts";
 
@@ -74,3 +75,13 @@ export const requestIdText: Parse<string> = (value) => {
   if (/^\d{1,15}-[A-Za-z0-9_]{1,64}(\.[1-9]\d{0,14})?$/.test(value)) return value;
   throw new InvalidValueError("expected the request id from the message of exit 4, such as 1042-k3J9x");
 };
+
+/** The start of a cluster id, which a dash and the start of a lineage may follow. */
+export function clusterIdText(text: string): string {
+  const parts = text.split("-");
+  if (parts.length <= 2 && parts.every((part) => /^[0-9a-f]+$/.test(part) && part.length >= clusterIdDigitsMin))
+    return text;
+  throw new InvalidValueError(
+    `expected at least ${clusterIdDigitsMin} hexadecimal digits, such as 3fa9c1 or 3fa9c1-77ab01`,
+  );
+}

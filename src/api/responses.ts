@@ -6,6 +6,11 @@ import { statusOfCode } from "./http.ts";
 import { attemptCauses, errorReasons } from "../lib/errors.ts";
 import { alarmCauses, alarmKinds } from "../lib/alarms.ts";
 
+const hintParts = z
+  .array(z.union([text, z.object({ command: z.array(text) })]))
+  .optional()
+  .describe("the hint, with each suggested command as an argument list");
+
 /** The format of all errors, over HTTP and on the command line. */
 export const errorBody = z.object({
   error: z.object({
@@ -24,10 +29,7 @@ export const errorBody = z.object({
       .extend({ user: text, access: z.enum(["read", "write", "root"]) })
       .optional()
       .describe("the permission that a denied request needs; keys are percent-encoded"),
-    hint_parts: z
-      .array(z.union([text, z.object({ command: z.array(text) })]))
-      .optional()
-      .describe("the hint, with each suggested command as an argument list"),
+    hint_parts: hintParts,
   }),
 });
 
@@ -399,6 +401,7 @@ export const machine = z.object({
         z.object({
           message: text,
           hint: text.nullable(),
+          hint_parts: hintParts,
           is_value: z.literal(true).optional().describe("set if the message names keys without an intact copy"),
         }),
       ),

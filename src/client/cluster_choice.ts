@@ -2,6 +2,7 @@
  * Decides which cluster a client belongs to if its endpoints lead to several, so that it never mixes their data. A client
  * follows a recovery of its cluster once that cluster has stopped serving, and never returns to it.
  */
+import type { ClusterIdentity } from "../lib/connected_command.ts";
 import { proa, ProaError } from "../lib/errors.ts";
 import type { EndpointFailure } from "../api/endpoints.ts";
 import type { NodeReport } from "../api/node_status.ts";
@@ -9,6 +10,8 @@ import { nodeCountOf, unpin } from "../lib/pinned_endpoint.ts";
 
 /** Identifies the cluster in every HTTP response. Compatibility (0.2.0): nodes omit it. */
 export const clusterHeader = "x-proa-cluster";
+/** The status field `lineage` in every HTTP response. Compatibility (0.6.0): nodes omit it. */
+export const lineageHeader = "x-proa-lineage";
 /** Lists the status field `recovered_from` in the response to `GET /livez`. */
 export const recoveredFromHeader = "x-proa-recovered-from";
 
@@ -16,6 +19,14 @@ export const otherCluster: EndpointFailure = { cause: "other_cluster", reason: "
 
 /** What a response says about its cluster. */
 export type ClusterReport = Pick<NodeReport, "cluster_id" | "lineage" | "recovered_from">;
+
+/** Null if the response does not identify its cluster. */
+export function clusterReportIn(headers: Headers): ClusterReport | null {
+  const id = headers.get(clusterHeader);
+  if (id === null) return null;
+  const origins = headers.get(recoveredFromHeader)?.split(",");
+  return { cluster_id: id, lineage: headers.get(lineageHeader), recovered_from: origins };
+}
 
 export interface ChoiceListener {
   /** Called once for each endpoint that is excluded. `isOutdated`: the chosen cluster was recovered from its cluster. */
@@ -104,6 +115,11 @@ export class ClusterChoice {
   /** Whether no further response can change the choice. */
   get hasMajority(): boolean {
     return 2 * sizeOf(this.groups[0] ?? []) > nodeCountOf([...this.endpoints.values()].flat());
+  }
+
+  /** The cluster that the client uses; null before the first choice. */
+  get identity(): ClusterIdentity | null {
+    return this.chosen === null ? null : { cluster_id: this.chosen, lineage: this.lineages.get(this.chosen) };
   }
 
   isChosen(clusterId: string): boolean {

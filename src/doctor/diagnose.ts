@@ -17,6 +17,7 @@ import type { Examination } from "./examination.ts";
 import { type Finding, needsAttention, sortBySeverity } from "./finding.ts";
 import { withFlagsReminder } from "./fixes.ts";
 import { scrubFindings } from "./checks/scrubs.ts";
+import { proa } from "../lib/errors.ts";
 
 /** Pure functions. Causes come before their symptoms. */
 const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
@@ -50,7 +51,7 @@ function unexplainedStates({ view, silent }: Examination, findings: readonly Fin
   const named = findings.filter(needsAttention).flatMap(({ nodes }) => nodes);
   return view.nodes.flatMap((node): readonly Finding[] => {
     const message = named.includes(node.id) ? null : problemOf(node, silent);
-    const command = "proa cluster status --watch";
+    const command = proa`cluster status --watch`;
     return message === null
       ? []
       : [{ severity: "advice", check: "quorum", nodes: [node.id], here: false, message, command }];

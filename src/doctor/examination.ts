@@ -2,6 +2,7 @@
 import type { Assessment, Survey } from "../api/cluster_view.ts";
 import type { NodeReport, PeerReport } from "../api/node_status.ts";
 import type { Json } from "../api/types.ts";
+import type { Hint } from "../lib/errors.ts";
 
 export interface Examination extends Survey, Assessment {
   /** By node id. Compatibility (0.1.0): a node may provide no report. */
@@ -36,7 +37,7 @@ export interface Examination extends Survey, Assessment {
     readonly from: number;
     readonly until: number;
     /** How to replace a certificate that was imported with its context. */
-    readonly renewal?: string | undefined;
+    readonly renewal?: Hint | undefined;
   } | null;
   /** Whether the cluster is this user's demo. */
   readonly isDemo: boolean;

@@ -1,4 +1,5 @@
 /** A problem that a check has found. */
+import type { Hint } from "../lib/errors.ts";
 
 /**
  * How urgent a finding is. Whether the cluster is healthy is a separate question, which `assessHealth` decides.
@@ -8,7 +9,7 @@
  */
 export type Severity = "critical" | "warning" | "advice";
 
-/** The JSON of `proa doctor`: field names are a contract. */
+/** The field names are those of the JSON of `proa doctor`, and are a contract. */
 export interface Finding {
   readonly severity: Severity;
   /** The stable name of the check. */
@@ -20,14 +21,24 @@ export interface Finding {
   /** A sentence without a full stop. */
   readonly message: string;
   /** The suggested fix. Words in capitals are placeholders. */
-  readonly command: string;
+  readonly command: Hint;
   /** Set if the command runs on another machine, where the flags of this connection mean nothing. Not in the JSON. */
   readonly runsElsewhere?: boolean;
 }
 
+interface FindingJson extends Omit<Finding, "runsElsewhere"> {
+  readonly command: string;
+  readonly name: string;
+}
+
 /** Compatibility (0.3.0): `check` calls free disk space `space`, although `spaces` is the check of key spaces. */
-export function findingJson({ runsElsewhere: _, ...finding }: Finding): Finding & { readonly name: string } {
-  return { ...finding, check: finding.check === "disk_space" ? "space" : finding.check, name: finding.check };
+export function findingJson({ runsElsewhere: _, ...finding }: Finding, commandText: string): FindingJson {
+  return {
+    ...finding,
+    command: commandText,
+    check: finding.check === "disk_space" ? "space" : finding.check,
+    name: finding.check,
+  };
 }
 
 /** Whether the finding makes `proa doctor` exit with 7. */

@@ -37,7 +37,12 @@ export interface DataStats {
 
 /** The field `files` of `GET /v1/machine`. */
 export interface FileReport {
-  readonly problems: { readonly message: string; readonly hint: string | null; readonly is_value?: true }[];
+  readonly problems: {
+    readonly message: string;
+    readonly hint: string | null;
+    readonly hint_parts?: (string | { readonly command: string[] })[];
+    readonly is_value?: true;
+  }[];
   readonly file_systems: {
     readonly path: string;
     readonly available_bytes: number;

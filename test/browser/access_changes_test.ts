@@ -69,7 +69,9 @@ async function listsAccess(page: Page, token: string): Promise<void> {
   expect(await rowsOf("Certificates")).toContainEqual(expect.stringMatching(/^ada [\dA-F]+ \d{4}-\S+ \S+ valid/));
   expect((await rowsOf("Certificates"))[0]).toMatch(/^eve .* expires in \d days, no successor/);
   expect(await textsOf(page.locator("main .head .command"))).toEqual(
-    ["auth status", "user ls", "role ls", "cert ls", "token ls"].map((words) => `proa ${words}`),
+    ["auth status", "user ls", "role ls", "cert ls", "token ls"].map((words) =>
+      expect.stringMatching(`^proa ${words} --cluster-id [\\w-]+$`),
+    ),
   );
   expect(await page.content()).not.toContain(token.slice(-32));
   expect(await page.getByText(/TLS is off|Users are disabled/).count()).toBe(0);
@@ -212,7 +214,7 @@ async function namesItsTarget(page: Page, root: Client, host: LocalHost): Promis
   const { revision } = await root.put("target", "new");
   await withUi(page, host, { query: "?view=changes&key=target", flags: "--context shown" }, async () => {
     await page.getByRole("button", { name: `Revert revision ${revision}…` }).click();
-    await host.ok(await page.getByText("proa kv revert --context shown --space default").innerText());
+    await host.ok(await page.getByText(/proa kv revert .* --space default --context shown --cluster-id /).innerText());
   });
   expect((await root.get("target"))?.text).toBe("old");
 }

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type SingleNodeOptions, withSingleNode } from "../cluster/single_node.ts";
+import { type SingleNodeOptions, targetFlags, withSingleNode } from "../cluster/single_node.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { enableUsers, passwords } from "../service/users.ts";
 import { commandsWith } from "./in_process.ts";
@@ -29,7 +29,7 @@ test("a plan hides values and reports drift, and its apply prints an undo of one
     expect(await proa(`${apply} --dry-run --values`)).toContain("~ app/db/host\n    -db1\n    +db2\n");
     const changes = JSON.parse(await proa(`${apply} --dry-run --values --json`)).changes;
     expect(changes.at(-1)).toEqual({ type: "deleted", key: "app/port", before: "80" });
-    const undo = "proa kv revert --prefix app/ --rev 2 --until 3";
+    const undo = `proa kv revert --prefix app/ --rev 2 --until 3 ${targetFlags}`;
     expect(await proa(`${apply} --if-rev 2`)).toBe(`${lines}added 1, changed 1, deleted 1 rev=3\nundo: ${undo}\n`);
     expect(await proa(`${apply} --dry-run --exit-code`)).toBe("no changes rev=3\n");
     expect(JSON.parse(await proa(`${apply} --json`))).not.toHaveProperty("undo");
@@ -41,7 +41,7 @@ test("a plan hides values and reports drift, and its apply prints an undo of one
         { type: "added", key: "app/db/password" },
         { type: "deleted", key: "app/port" },
       ],
-      undo: "proa kv revert --prefix app/ --rev 4 --until 5",
+      undo: `proa kv revert --prefix app/ --rev 4 --until 5 ${targetFlags}`,
     });
   }));
 
@@ -54,7 +54,7 @@ test("a user with a grant on the prefix applies, and learns who has changed a ke
       const apply = "kv apply -f app.env --prefix app/";
       expect(await as("reader", `${apply} --dry-run -q`)).toEndWith("would add 2, change 0, delete 0 rev=1\n");
       expect(await as("reader", apply)).toMatch(
-        /: proa role grant reading readwrite --prefix app\/ --user root\nexit 8$/,
+        /: proa role grant reading readwrite --prefix app\/ --user root --space default --cluster-id \S+\nexit 8$/,
       );
       expect(await as("writer", `${apply} --if-rev 1 -q`)).toBe("");
       await as("root", "put app/HOST s3cret");
@@ -126,7 +126,7 @@ test("an empty input or prefix is refused, and a prefix that shrinks is reported
       expect(await proa(`proa kv apply - ${flags}`, input)).toMatch(new RegExp(`${reason}.*exit 2$`, "s"));
     expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\n")).toBe(
       "proa: warning: the number of keys has fallen from 3 to 1; if the input was incomplete, " +
-        "undo: proa kv revert --prefix app/ --rev 2 --until 3\n",
+        `undo: proa kv revert --prefix app/ --rev 2 --until 3 ${targetFlags}\n`,
     );
     await node.client.put("app/held", "1", { ttlMs: 600_000 });
     expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\nheld: 2\n")).toEndWith("have a lease: app/held\n");

@@ -4,10 +4,11 @@ import { backupFindings } from "../../src/doctor/checks/backups.ts";
 import { rotationFindings } from "../../src/doctor/checks/certificates.ts";
 import { checklistFindings } from "../../src/doctor/checks/checklist.ts";
 import { examinationOf } from "./reports.ts";
+import { hintText } from "../../src/lib/errors.ts";
 
 const adviceOf = (more: object): readonly string[] =>
   checklistFindings(examinationOf({ reports: [], silent: [] }, more)).map(
-    ({ message, command }) => `${message} → ${command}`,
+    ({ message, command }) => `${message} → ${hintText(command)}`,
   );
 
 const backup = { state: "off", recipients: [] };
@@ -61,7 +62,9 @@ test("an inherited CA is reported unless the nodes do not use it, or a rotation 
 
 test("the doctor neither suggests a rotation without an overlap, nor changes the overlap of a running one", () => {
   const commandFor = (status: object, certificates: readonly object[] = []) =>
-    rotationFindings({ ca: { ...ca, ...status }, machines: new Map([[1, { certificates }]]) })[0]?.command;
+    hintText(
+      rotationFindings({ ca: { ...ca, ...status }, machines: new Map([[1, { certificates }]]) })[0]?.command ?? "",
+    );
   const previous = { ends_at: "2030-01-01T00:00:00Z" };
   expect(commandFor({ previous })).toStartWith("proa context export");
   expect(commandFor({ previous, waiting_for: [2] })).toBe("proa cluster status");

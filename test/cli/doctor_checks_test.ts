@@ -7,6 +7,7 @@ import { quorumFindings } from "../../src/doctor/checks/quorum.ts";
 import { resourceFindings } from "../../src/doctor/checks/resources.ts";
 import type { Examination } from "../../src/doctor/examination.ts";
 import { findingJson } from "../../src/doctor/finding.ts";
+import { hintText } from "../../src/lib/errors.ts";
 
 function clockMessages(...clocks: readonly (readonly [aheadMs: number, errorMs: number])[]): readonly string[] {
   const machines = new Map(clocks.map(([clockAheadMs, clockErrorMs], at) => [at + 1, { clockAheadMs, clockErrorMs }]));
@@ -25,7 +26,9 @@ test("a clock offset within the measurement error is not reported", () => {
 function growCommand(replicate: string): string | undefined {
   const view = { nodes: [], quorum: 1, voters: 1, voters_active: 1, leader: 1 };
   const reports = [{ key_count: 0, members: { voters: [1], retired: [] }, servers: [{ id: 1, replicate }] }];
-  return quorumFindings({ view, reports, silent: [], machines: new Map() } as unknown as Examination)[0]?.command;
+  return hintText(
+    quorumFindings({ view, reports, silent: [], machines: new Map() } as unknown as Examination)[0]?.command ?? "",
+  );
 }
 
 test("a single node on loopback is advised to grow with --init", () => {
@@ -52,14 +55,14 @@ function withoutQuorum(rejection?: { readonly message: string }): ReturnType<typ
 }
 
 test("recovery is mentioned if a majority is down, but not if only its certificates are wrong", () => {
-  expect(withoutQuorum().map(({ severity, command }) => [severity, command])).toEqual([
+  expect(withoutQuorum().map(({ severity, command }) => [severity, hintText(command)])).toEqual([
     ["critical", "proa node start --existing"],
     ["advice", "proa node stop && proa node recover"],
   ]);
   const [finding, ...others] = withoutQuorum({ message: "the certificate is for other hosts" });
   expect(others).toEqual([]);
   expect(finding?.message).toContain("the certificate is for other hosts");
-  expect(finding?.command).toBe("proa cert show h2:5001");
+  expect(hintText(finding?.command ?? "")).toBe("proa cert show h2:5001");
 });
 
 test("a node that times out may be waiting for its disk, so only a node that refuses connections is to be started", () => {
@@ -68,7 +71,7 @@ test("a node that times out may be waiting for its disk, so only a node that ref
     const view = { nodes, quorum: 2, voters: 3, voters_active: 2, leader: 1 };
     const reports = [{ key_count: 0, members: { voters: [1, 2, 3] } }];
     const silent = [{ endpoint: "h3:5001", reason: "failed", cause }];
-    return quorumFindings({ view, reports, silent, authority: reports[0], spare: 0 })[0]?.command;
+    return hintText(quorumFindings({ view, reports, silent, authority: reports[0], spare: 0 })[0]?.command ?? "");
   };
   expect(commandFor("timeout")).toStartWith("ps ");
   expect(commandFor("connection_refused")).toBe("proa node start --existing");
@@ -79,7 +82,9 @@ test("two voters with a working learner are advised to promote it", () => {
     const view = { nodes: [{ id: 3, state }], quorum: 2, voters: 2, voters_active: 2, leader: 1 };
     const servers = [1, 2, 3].map((id) => ({ id, replicate: `h${id}:4001` }));
     const reports = [{ key_count: 0, members: { voters: [1, 2], learners: [3], retired: [] }, servers }];
-    return quorumFindings({ view, reports, silent: [], spaces: [], authority: reports[0], spare: 0 })[0]?.command;
+    return hintText(
+      quorumFindings({ view, reports, silent: [], spaces: [], authority: reports[0], spare: 0 })[0]?.command ?? "",
+    );
   };
   expect(commandFor("ok")).toBe("proa cluster promote 3");
   expect(commandFor("catching_up")).toBe("proa cluster promote 3");
@@ -98,7 +103,7 @@ test("nodes that only lack their client ports are neither restarted nor recovere
       authority: reports[0],
       spare,
     } as unknown as Examination);
-    return `${finding?.message} → ${finding?.command}`;
+    return `${finding?.message} → ${hintText(finding?.command ?? "")}`;
   };
   const onFollower = adviceFor("unreachable", null, -1);
   expect(onFollower).toStartWith("node 1 follows the leader, node 3, so the cluster has a quorum");
@@ -111,7 +116,7 @@ test("NOMEMORY advises a higher limit, and deleting keys only if they are the ca
     const alarms = [{ kind: "NOMEMORY", node: 1, message: `node 1 is low on memory (limit 64 MiB): ${cause}` }];
     const machines = new Map([[1, { start: { directory: "n1" }, memory: { resident_bytes: 90 << 20 } }]]);
     const [finding] = alarmFindings({ view: { alarms }, machines, reports: [], spaces: [] } as unknown as Examination);
-    return `${finding?.message}: ${finding?.command}`;
+    return `${finding?.message}: ${hintText(finding?.command ?? "")}`;
   };
   expect(adviceFor("the process uses 90 MiB")).toContain("--memory-limit 512MiB --data n1");
   expect(adviceFor("the process uses 90 MiB")).not.toContain("del");
@@ -129,7 +134,7 @@ test("the command that aligns an election timeout can be pasted, also for a node
       transport: { kind: "tcp" },
     }));
     const machines = new Map([1, 2, 3].map((id) => [id, { start: start(id) }]));
-    return agreementFindings({ reports, machines } as unknown as Examination).at(-1)?.command;
+    return hintText(agreementFindings({ reports, machines } as unknown as Examination).at(-1)?.command ?? "");
   };
   expect(commandFor("0.3.0")).toBe(
     "proa node stop --data n3; proa node start --existing --election-timeout 400ms --data n3",
@@ -154,7 +159,7 @@ test("a disk needs room for one more copy of the values in segments", () => {
 
 test("the JSON of a finding has an unambiguous name, and the check that 0.3.0 printed", () => {
   const finding = { severity: "warning", nodes: [], here: false, message: "", command: "" } as const;
-  expect(["disk_space", "spaces"].map((check) => findingJson({ ...finding, check }))).toEqual([
+  expect(["disk_space", "spaces"].map((check) => findingJson({ ...finding, check }, ""))).toEqual([
     { ...finding, name: "disk_space", check: "space" },
     { ...finding, name: "spaces", check: "spaces" },
   ]);

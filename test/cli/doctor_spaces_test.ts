@@ -5,6 +5,7 @@ import { spaceFindings } from "../../src/doctor/checks/spaces.ts";
 import { clusterView } from "../../src/api/cluster_view.ts";
 import { collect } from "../../src/doctor/collect.ts";
 import * as samples from "../ui/samples.ts";
+import { hintText } from "../../src/lib/errors.ts";
 
 const healthy = { leader: 1, voters: [1, 2, 3], wanted_voters: null, bytes: 10, quota_bytes: null };
 const space = (name: string, more = {}) => ({ name, ...healthy, ...more });
@@ -12,7 +13,7 @@ const leader = { members: { voters: [1, 2, 3] } };
 
 const said = (...spaces: readonly ReturnType<typeof space>[]): readonly string[] =>
   spaceFindings({ spaces, leader, reports: [], view: clusterView({ reports: [], silent: [] }) }).map(
-    ({ severity, check, message, command }) => [severity, check, message, command].join(" | "),
+    ({ severity, check, message, command }) => [severity, check, message, hintText(command)].join(" | "),
   );
 
 test("spaces with a leader and free quota produce no findings", () => {

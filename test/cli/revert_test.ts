@@ -1,6 +1,6 @@
 /** What `kv revert` says when it can restore nothing. */
 import { expect, test } from "bun:test";
-import { withSingleNode } from "../cluster/single_node.ts";
+import { targetFlags, withSingleNode } from "../cluster/single_node.ts";
 import { commandsWith } from "./in_process.ts";
 
 test("a revert explains that no key matches, or that the old value is compacted", () =>
@@ -12,7 +12,9 @@ test("a revert explains that no key matches, or that the old value is compacted"
     expect(await proa("proa kv revert --prefix a --rev 3")).toBe("restored 0 keys, deleted 0 rev=3\n");
     await proa("proa cluster compact");
     expect(await proa("proa kv revert a")).toMatch(/Cannot revert a: .* is compacted\nhint: .*backups.*\nexit 5$/);
-    expect(await proa("proa kv revert a --rev 2")).toEndWith("can be undone: proa kv diff a --rev 3\nexit 5");
+    expect(await proa("proa kv revert a --rev 2")).toEndWith(
+      `can be undone: proa kv diff a --rev 3 ${targetFlags}\nexit 5`,
+    );
   }));
 
 test("each command warns of a revision above the default message limit of gRPC, and keeps it one revision", () =>

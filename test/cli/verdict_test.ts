@@ -8,6 +8,7 @@ import { summaryText } from "../../src/doctor/summary.ts";
 import { surveyOf, viewOf } from "../../src/ui/page/cluster_view.ts";
 import { leader, peer, sample, status } from "../ui/samples.ts";
 import { examinationOf } from "./reports.ts";
+import { proa } from "../../src/lib/errors.ts";
 
 const members = { voters: [1, 2, 3], outgoing: [], learners: [], retired: [] };
 const follower = (id: number, more = {}) => status(id, { members, ...more });
@@ -88,6 +89,6 @@ test.each([
   expect(examination.view.health).toBe(health);
   expect(examination.view.problems.at(-1)).toMatch(/^node 3 runs at \S+, but was recovered from .*stop the old nodes/);
   expect(diagnose(examination).filter(({ check }) => check === "quorum")).toMatchObject([
-    { severity, message: expect.stringContaining("was recovered from this cluster"), command: "proa node stop" },
+    { severity, message: expect.stringContaining("was recovered from this cluster"), command: proa`node stop` },
   ]);
 });

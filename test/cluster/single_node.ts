@@ -22,6 +22,9 @@ import { until } from "../helpers/until.ts";
 /** Heartbeats are most of the CPU time of an idle node. */
 const heartbeatMs = 50;
 
+/** The flags that a printed command has for the space `default` of such a node. */
+export const targetFlags = "--space default --cluster-id 012345-678da0";
+
 /** A node whose internals a test can inspect. */
 export interface TestNode {
   readonly id: number;
@@ -34,6 +37,9 @@ export interface TestNode {
 
 export interface SingleNodeOptions extends Pick<ServiceOptions, "allowedHosts" | "audit" | "tls"> {
   readonly limits?: Partial<ServiceLimits>;
+  readonly clusterId?: string;
+  /** Clusters with one id and different numbers have different lineages. */
+  readonly directoryNumber?: number;
   /** Receives the log of the client port. */
   readonly logger?: ServiceOptions["logger"];
   /** Uses the hasher of the simulator, because each use of scrypt takes 60 ms of CPU time and 32 MiB. */
@@ -72,13 +78,16 @@ export async function startSingleNode({
   level,
   values,
   onChange,
+  clusterId = "0123456789abcdef0123456789abcdef",
+  directoryNumber = 1,
   ...options
 }: SingleNodeOptions = {}): Promise<TestNode> {
-  const [id, clusterId, random] = [1, "0123456789abcdef0123456789abcdef", seededRandom(1)];
+  const id = 1;
+  const random = seededRandom(1);
   const servers: Server[] = [];
   const node = new Node(
     {
-      ...{ id, cluster: "test", clusterId, directoryNumber: 1, version: "0.0.0", pid: 1, servers },
+      ...{ id, cluster: "test", clusterId, directoryNumber, version: "0.0.0", pid: 1, servers },
       ...{ bootstrap: newMembership({ voters: [id] }), transportKind: "memory", clusterKey: null },
       limits: { ...defaultLimits, electionTimeoutMs: 3 * heartbeatMs, leaderlessTimeoutMs: 5, heartbeatMs },
     },

@@ -58,15 +58,17 @@ test(
     for (const host of [b, c]) await host.join(a);
     await c.wipe();
     await c.join(a);
-    expect(await adviceOn(a)).toContain(
-      "the disk of the removed node 3 may hold the key of the CA → proa cert rotate --overlap 24h",
+    expect(await adviceOn(a)).toContainEqual(
+      expect.stringContaining(
+        "the disk of the removed node 3 may hold the key of the CA → proa cert rotate --overlap 24h",
+      ),
     );
 
     await a.ok("proa backup save backup.snapshot");
     await Promise.all([a.kill(), b.wipe(), c.kill()]);
     await b.ok(`proa backup restore ${a.home}/backup.snapshot`);
     await b.init("--existing");
-    expect(await adviceOn(b)).toContain(inheritedCa);
+    expect(await adviceOn(b)).toContainEqual(expect.stringContaining(inheritedCa));
     await b.kill();
     await b.init("--existing --new-ca");
     expect((await adviceOn(b)).join()).not.toContain("key of the CA");
@@ -91,7 +93,7 @@ extendedTestUnless(obstacleToReleasedBuilds() !== null)(
     await Promise.all([a.kill(), b.kill()]);
     await a.ok("proa node recover --yes");
     await a.start("proa node start --existing");
-    expect(await adviceOn(a)).toContain(inheritedCa);
+    expect(await adviceOn(a)).toContainEqual(expect.stringContaining(inheritedCa));
     expect(await adviceOn(a, old)).toEqual([]);
 
     await a.kill();

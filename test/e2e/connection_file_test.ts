@@ -159,7 +159,7 @@ test(
     expect(await output("proa wait key a && proa kv watch a --initial --count 1")).toContain("1");
     expect(await output("printf 'whoami\\nget a\\n' | proa shell")).toMatch(/ada[^]*\n1\n?$/);
     await output("proa get a --space default", 5);
-    expect(await output("proa get a --space none", 2)).toMatch(/proa space create none$/m);
+    expect(await output("proa get a --space none", 2)).toMatch(/proa space create none --cluster-id \S+$/m);
     expect(await output("proa auth token", 2)).toContain("not a client certificate");
     expect(await output("proa doctor", 7)).toMatch(/ --for ada --space shop; store .* in PROA_CONNECTION/);
     expect(JSON.parse(await job.ok("proa context export"))).toEqual({ ...JSON.parse(file), name: "proa" });

@@ -34,7 +34,7 @@ test(
     const denied = `${proa} kv incr 'a b' --space shop --user ada:pw`;
     const { permission, hint_parts } = await errorOf(a, denied);
     expect(permission).toEqual({ user: "ada", access: "read", space: "shop", key: "a%20b" });
-    const flags = ["--space", "shop", "--user", "root", "--endpoints", a.service];
+    const flags = ["--space", "shop", "--user", "root", "--endpoints", a.service, "--cluster-id", expect.any(String)];
     expect(hint_parts).toContainEqual({ command: ["proa", "role", "grant", "ada", "readwrite", "a b", ...flags] });
     await follow(denied, "export PROA_PASSWORD=pw; ");
     expect(await a.ok(denied)).toBe("1");

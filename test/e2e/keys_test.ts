@@ -70,7 +70,7 @@ test("a missing slash or --prefix is reported and changes nothing", () =>
     const { revision } = await client.put("app/a", "1");
     expect(await proa("proa kv import --prefix app --delete", "a=1\n")).toMatch(/use --prefix app\/.*\nexit 2$/);
     expect(await proa("proa kv revert app/ --rev 1")).toMatch(
-      /hint: add --prefix: proa .*kv revert --prefix app\/ --rev 1\nexit 5$/,
+      /hint: add --prefix: proa .*kv revert --prefix app\/ --rev 1 --space default --cluster-id \S+\nexit 5$/,
     );
     expect(await client.revision()).toBe(revision);
     expect(await proa("proa kv revert app/ --rev 1 --prefix")).toContain("deleted 1");
@@ -112,7 +112,7 @@ test("get, ls, diff and revert take a time once history_age has raised the featu
   onNode(
     async ({ client, proa, sh }) => {
       await client.put("app/a", "old");
-      expect(await proa("proa get app/a --at 1m")).toMatch(/: proa cluster upgrade\nexit 5$/);
+      expect(await proa("proa get app/a --at 1m")).toMatch(/: proa cluster upgrade --cluster-id \S+\nexit 5$/);
       expect(await proa("proa cluster set history_age=36h")).toMatch(
         /warning: the feature level was raised to 6, which cannot be undone.*history_age=36h\n/s,
       );
@@ -126,7 +126,9 @@ test("get, ls, diff and revert take a time once history_age has raised the featu
       expect(await withTime("kv revert --prefix app/")).toBe(
         `reverting to ${inTokyo.replace(" ", "T")}+09:00 (revision 2)\nrestored 1 keys, deleted 1 rev=4\n`,
       );
-      expect(await proa("proa get app/a --at 1h")).toMatch(/: proa kv get app\/a --rev 2\nexit 5$/);
+      expect(await proa("proa get app/a --at 1h")).toMatch(
+        /: proa kv get app\/a --rev 2 --space default --cluster-id \S+\nexit 5$/,
+      );
       expect(await proa("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
       expect(await proa("proa cluster compact --erase --json")).toContain(
         '{"warning":"the feature level was raised to 8',
@@ -142,9 +144,11 @@ test("a revert to a time before the first write is rejected, and errors about ti
     const inTokyo = `${new Date((first?.timeMs ?? 0) + 9 * 3_600_000).toISOString().slice(0, 19)}+09:00`;
     const rejected = await sh("TZ=Asia/Tokyo proa kv revert --prefix app/ --at 1h");
     expect(rejected).toContain(`the first write was at ${inTokyo}`);
-    expect(rejected).toMatch(/: proa kv revert --prefix app\/ --rev 1\nexit 5$/);
+    expect(rejected).toMatch(/: proa kv revert --prefix app\/ --rev 1 --space default --cluster-id \S+\nexit 5$/);
     expect(await client.revision()).toBe(2);
-    expect(await proa("proa get app/a --at 1w")).toMatch(/no such key at 2\d{3}-.*\n.*: proa kv ls app\/ --at 1w\n/);
+    expect(await proa("proa get app/a --at 1w")).toMatch(
+      /no such key at 2\d{3}-.*\n.*: proa kv ls app\/ --at 1w --space default --cluster-id \S+\n/,
+    );
     expect(await sh("TZ=Asia/Tokyo proa get a --at 2999-01-01")).toMatch(/at 2999-01-01T00:00:00\+09:00.*\+09:00\n/);
     expect(await sh("TZ=UTC0 proa get a --at 2999-01-01")).toContain("in the future");
     expect(await sh("TZ=UTC-3 proa get a --at 2999-01-01T00:00+03")).toContain("in the future");

@@ -36,7 +36,7 @@ export class Reader {
   async follow({ host, line, shown }: Step): Promise<string> {
     const { status, output } = await this.type(line, host);
     expect([line, status === 0, output]).toEqual([line, !/^proa: error/m.test(shown), expect.any(String)]);
-    expect(withoutTimes(output)).toContain(withoutTimes(shown));
+    expect(withoutVaryingParts(output)).toContain(withoutVaryingParts(shown));
     this.token = /PROA_JOIN_TOKEN=(\S+)/.exec(output)?.[1] ?? this.token;
     return output;
   }
@@ -60,8 +60,10 @@ export class Reader {
   }
 }
 
-function withoutTimes(text: string): string {
-  return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:]+(?:Z|[+-][\d:]+)/g, "TIME");
+function withoutVaryingParts(text: string): string {
+  return text
+    .replaceAll(/\d{4}-\d\d-\d\dT[\d:]+(?:Z|[+-][\d:]+)/g, "TIME")
+    .replaceAll(/--cluster-id [\da-f-]+/g, "--cluster-id ID");
 }
 
 /** A shell in the root of the clone. It is the first process of its namespace, so that its end kills its nodes and jobs. */

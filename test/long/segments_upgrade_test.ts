@@ -163,7 +163,7 @@ extendedTestUnless(obstacle !== null)(
         "data_too_large",
       );
       const { findings } = JSON.parse((await cluster.proa(["doctor", "--json"])).stdout);
-      expect(findings.find(({ check }) => check === "memory").command).toBe("proa cluster upgrade");
+      expect(findings.find(({ check }) => check === "memory").command).toMatch(/^proa cluster upgrade .*--cluster-id /);
       await cluster.ok("cluster", "upgrade");
       await cluster.untilDone("the alarm has cleared", async () => (await alarms()).length === 0);
       await upgrade.untilCheckpointed(1);

@@ -5,6 +5,7 @@ import { replicaValueFindings } from "../../src/doctor/checks/replica_values.ts"
 import { compareReplicas } from "../../src/doctor/compare_replicas.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { sealedRecord } from "../helpers/sealed_record.ts";
+import { hintText } from "../../src/lib/errors.ts";
 
 const values = { cacheBytes: 0, limits: { segmentBytes: 40_000, payloadBytesMin: 500, valueBytesMin: 100 } };
 const names = Array.from({ length: 20 }, (_, number) => `k${number + 10}`);
@@ -32,7 +33,7 @@ async function findings({ cluster }: Scene, ids = cluster.ids, beforeRequest = a
     return response?.ok ? response.json() : null;
   });
   return replicaValueFindings({ machines: new Map() }, new Map([["default", comparison]])).map(
-    ({ severity, message, command }) => [severity, message.replace(/[;:].*/, ""), command],
+    ({ severity, message, command }) => [severity, message.replace(/[;:].*/, ""), hintText(command)],
   );
 }
 

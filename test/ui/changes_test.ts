@@ -1,16 +1,19 @@
 /** The pure parts of the Changes view: its list, its diffs, its commands and the preview of a revert. */
 import { expect, test } from "bun:test";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { commands } from "../../cli/commands/index.ts";
 import { traitsOf } from "../../cli/parser/command.ts";
 import { differences, expectedOutcome, revert } from "../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
 import { entriesOf, type HistoryPage, type Item, withNewer } from "../../src/ui/page/change_feed.ts";
-import { connectedLine } from "../../src/ui/page/connected_line.ts";
+import { connectedParts } from "../../src/ui/page/page_commands.ts";
 import { kvCommand, revisionCommand } from "../../src/ui/page/key_commands.ts";
 import { valueDiff } from "../../src/ui/page/value_diff.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { commandProblem } from "../helpers/command_problem.ts";
 import { optionWords } from "../../src/lib/shell_quote.ts";
+import { type Hint, hintText, proa } from "../../src/lib/errors.ts";
 
 function pageOf(revisions: readonly number[], cursor: { below?: number; skip?: number } = {}): HistoryPage {
   return {
@@ -80,28 +83,40 @@ test("a command quotes its key, and encodes a key that cannot be typed", () => {
   ] as const;
   for (const [part, words] of cases) {
     const scope = { space: "default", key: null, prefix: "", ...part };
-    expect(revisionCommand("revert", scope, 5)).toBe(`proa kv revert ${words}`);
+    expect(hintText(revisionCommand("revert", scope, 5))).toBe(`proa kv revert ${words}`);
     const others = [revisionCommand("diff", scope, 5), kvCommand("history", scope, optionWords("author", "-a b"))];
-    for (const line of [`proa kv revert ${words}`, ...others])
+    for (const line of [`proa kv revert ${words}`, ...others.map((command) => hintText(command))])
       expect([line, commandProblem(line.slice("proa ".length))]).toEqual([line, null]);
   }
 });
 
 test("a command names the page's cluster and space, and its key stays the same", () => {
-  const connected = (line: string, hasSpaces = true) => connectedLine(line, { flags: ["--context", "c"], hasSpaces });
+  const connected = (hint: Hint): string => hintText(connectedParts(hint, [["--context", "c"]]));
   for (const key of ["a", "it's proa kv get --space x", "--space", "a -e b"]) {
-    const line = revisionCommand("revert", { space: "default", key, prefix: "" }, 5);
-    expect(connected(line)).toBe(line.replace("revert", "revert --context c --space default"));
+    const command = revisionCommand("revert", { space: "default", key, prefix: "" }, 5);
+    expect(connected(command)).toBe(hintText(command).replace("--until 5", "--until 5 --space default --context c"));
   }
-  expect(connected("proa locks --space x")).toBe("proa locks --context c --space x");
-  expect(connected("proa locks", false)).toBe("proa locks --context c");
-  expect(connected("proa node stop, then proa cluster remove 3")).toBe(
-    "proa node stop, then proa cluster remove --context c 3",
+  expect(connected(proa`locks --space x`)).toBe("proa locks --space x --context c");
+  expect(connected([proa`node stop`, ", then ", proa`cluster remove 3`])).toBe(
+    "proa node stop, then proa cluster remove 3 --context c",
   );
-  for (const command of commands) {
-    const line = connected(`proa ${command.path.join(" ")}`);
-    if (line.includes("--context")) expect([line, traitsOf(command).connects]).toEqual([line, true]);
-    if (line.includes("--space")) expect([line, command.inSpace]).toEqual([line, true]);
+});
+
+test("each command of the page and of the doctor gets the flags that it takes", () => {
+  const sources = ["ui/page", "doctor", "doctor/checks"].flatMap((folder) => {
+    const path = join(import.meta.dirname, "../../src", folder);
+    return readdirSync(path).flatMap((name) => (/\.tsx?$/.test(name) ? readFileSync(join(path, name), "utf8") : []));
+  });
+  const code = sources.join("\n");
+  const printed = commands.filter(
+    ({ path }) => path[0] === "kv" || new RegExp(`proa\`${path.join(" ")}\\b`).test(code),
+  );
+  expect(printed.length).toBeGreaterThan(40);
+  for (const declared of printed) {
+    const line = hintText(connectedParts(proa`${declared.path}`, [["--context", "c"]]));
+    const isClient = traitsOf(declared).connects && declared.path.join(" ") !== "node repair" && line !== "proa ui";
+    expect([line, line.includes("--context")]).toEqual([line, isClient]);
+    expect([line, line.includes("--space")]).toEqual([line, isClient && declared.inSpace === true]);
   }
 });
 

@@ -25,6 +25,7 @@ const disable = command({
 
 const status = command({
   path: ["auth", "status"],
+  readsOnly: true,
   summary: "Show whether authentication is enabled, and the current user",
   examples: [{ command: "proa auth status --json", description: "enabled, user and roles" }],
 });

@@ -176,6 +176,7 @@ const restore = command({
 
 const status = command({
   path: ["backup", "status"],
+  readsOnly: true,
   summary: "Show the backup schedule and the result of its last run",
   description: "Schedule backups with proa cluster set backup_to=ADDRESS. To verify a file, use proa backup info.",
   examples: [
@@ -186,6 +187,7 @@ const status = command({
 
 const ls = command({
   path: ["backup", "ls"],
+  readsOnly: true,
   asksPassword: ({ address }) => address === undefined,
   summary: "List the scheduled backups in a directory or an S3 bucket",
   description:

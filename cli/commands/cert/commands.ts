@@ -94,6 +94,7 @@ const show = command({
 
 const ls = command({
   path: ["cert", "ls"],
+  readsOnly: true,
   summary: "List the client certificates that the cluster knows",
   description:
     "Lists the certificates from proa context export --for, those of root on the nodes' hosts, and all revoked certificates, until they expire. " +

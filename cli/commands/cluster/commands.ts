@@ -6,6 +6,7 @@ import { settingRows, settingText } from "../../../src/lib/cluster_settings.ts";
 const status = command({
   path: ["cluster", "status"],
   endsWithReader: ({ watch }) => watch !== undefined,
+  readsOnly: true,
   runsLong: ({ watch }) => watch !== undefined,
   inSpace: true,
   summary: "Show every node, and whether the cluster is healthy",
@@ -32,6 +33,7 @@ const status = command({
 const events = command({
   path: ["cluster", "events"],
   endsWithReader: true,
+  readsOnly: true,
   runsLong: ({ follow }) => follow === true,
   inSpace: true,
   summary: "Show the event timeline: elections, votes, replication, faults",
@@ -58,6 +60,7 @@ const dryRun = flag("validate and show the change without applying it");
 
 const members = command({
   path: ["cluster", "members"],
+  readsOnly: true,
   summary: "Show the voters, the learners, and where they listen",
   description:
     "Shows the leader's view, or that of the most up-to-date reachable node. Outgoing voters are being removed by " +

@@ -3,6 +3,7 @@ import { command, flag } from "../../parser/command.ts";
 
 const doctor = command({
   path: ["doctor"],
+  readsOnly: true,
   summary: "Diagnose the cluster and suggest fixes",
   description:
     "Queries every node and prints one line per finding, most severe first, with a suggested command. Needs no " +

@@ -14,7 +14,6 @@ import { machineId } from "../../../src/runtime/host_statistics.ts";
 import { type Examination, isReplica, type ReplicaHash } from "../../../src/doctor/examination.ts";
 import type { Security } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
-import { hintText } from "../../../src/lib/errors.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
 import { demoServices } from "../../../src/demo/demo_services.ts";
 
@@ -86,7 +85,7 @@ export async function ownCertificateOf(
   const { certificateDetails, parseCertificate } = await import("../../../src/net/tls/inspect.ts");
   const { name, from, until } = certificateDetails(parseCertificate(cert, "the client certificate"));
   const steps = await (await import("../../client/error_hints.ts")).renewalSteps(context);
-  return { name, from: from.getTime(), until: until.getTime(), renewal: steps === null ? undefined : hintText(steps) };
+  return { name, from: from.getTime(), until: until.getTime(), renewal: steps ?? undefined };
 }
 
 /** No node has responded. Throws if the cause is on this side: certificates, ports or a short timeout. */

@@ -1,6 +1,6 @@
 /** `proa doctor`: examines the cluster, runs each check, and prints the findings. */
 import { type Context, timeoutMsDefault } from "../../context.ts";
-import { commandsInLine, connectedText } from "../../client/suggested_commands.ts";
+import { connectedText } from "../../client/suggested_commands.ts";
 import { compareSpaces } from "./comparison.ts";
 import { examine } from "./examination.ts";
 import { diagnose } from "../../../src/doctor/diagnose.ts";
@@ -13,7 +13,7 @@ import {
 } from "../../../src/doctor/finding.ts";
 import { summaryText } from "../../../src/doctor/summary.ts";
 import type { Style } from "../../output/output.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 import { cachedScrubsText, lastScrubsText } from "../../../src/api/scrub_text.ts";
 import { unfinishedScrubFindings } from "../../../src/doctor/checks/scrubs.ts";
@@ -47,7 +47,7 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
     leader: view.leader,
     nodes: view.nodes.map(({ id }) => id),
     answered: reports.map(({ node_id }) => node_id),
-    findings: findings.map(findingJson),
+    findings: findings.map((finding) => findingJson(finding, fixText(finding, context))),
     health: view.health,
     ...(lastPasses.length > 0 && { scrub: lastPasses }),
   };
@@ -83,7 +83,11 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
 
 const styles: Record<Severity, Style> = { critical: "red", warning: "yellow", advice: "dim" };
 
-function lineOf({ severity, message, command, runsElsewhere }: Finding, context: Context): string {
-  const fix = runsElsewhere === true ? command : connectedText(commandsInLine(command), context);
-  return `${context.output.paint(styles[severity], severity.padEnd(8))}  ${message} → ${fix}\n`;
+function lineOf(finding: Finding, context: Context): string {
+  const { severity, message } = finding;
+  return `${context.output.paint(styles[severity], severity.padEnd(8))}  ${message} → ${fixText(finding, context)}\n`;
+}
+
+function fixText({ command, runsElsewhere }: Finding, context: Context): string {
+  return runsElsewhere === true ? hintText(command) : connectedText(command, context);
 }

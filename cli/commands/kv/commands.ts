@@ -61,6 +61,7 @@ const put = command({
 const get = command({
   path: ["kv", "get"],
   endsWithReader: true,
+  readsOnly: true,
   negativeAnswers: ["NOT_FOUND"],
   inSpace: true,
   summary: "Print a value",
@@ -154,6 +155,7 @@ const del = command({
 const ls = command({
   path: ["kv", "ls"],
   endsWithReader: true,
+  readsOnly: true,
   inSpace: true,
   summary: "List keys in byte order",
   description:
@@ -228,6 +230,7 @@ const batch = command({
 const history = command({
   path: ["kv", "history"],
   endsWithReader: true,
+  readsOnly: true,
   negativeAnswers: ["NOT_FOUND"],
   inSpace: true,
   summary: "Show who changed a key or a prefix, and when",
@@ -328,6 +331,7 @@ const span = {
 const diff = command({
   path: ["kv", "diff"],
   endsWithReader: ({ exitCode }) => exitCode !== true,
+  readsOnly: true,
   negativeAnswers: ["CHECK_FAILED"],
   inSpace: true,
   summary: "Show what changed since a revision or a time",

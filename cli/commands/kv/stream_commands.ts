@@ -8,6 +8,7 @@ import { choice, duration, integer, requestIdText, text } from "../../parser/val
 const watch = command({
   path: ["kv", "watch"],
   endsWithReader: ({ exec }) => exec === undefined,
+  readsOnly: true,
   inSpace: true,
   summary: "Print changes as they happen",
   description:
@@ -63,6 +64,7 @@ const watch = command({
 const exportKeys = command({
   path: ["kv", "export"],
   endsWithReader: true,
+  readsOnly: true,
   inSpace: true,
   summary: "Export keys as JSON lines, nested JSON, YAML, .env or files",
   description:

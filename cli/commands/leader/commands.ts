@@ -4,6 +4,7 @@ import { member } from "../../parser/values.ts";
 
 const show = command({
   path: ["leader", "show"],
+  readsOnly: true,
   negativeAnswers: ({ code, subject }) => code === "CHECK_FAILED" && subject !== undefined, // another node leads
   inSpace: true,
   summary: "Show the leader",

@@ -64,6 +64,7 @@ const revoke = command({
 const ls = command({
   path: ["lease", "ls"],
   endsWithReader: true,
+  readsOnly: true,
   inSpace: true,
   summary: "List leases, oldest first",
   description:
@@ -80,6 +81,7 @@ const ls = command({
 
 const ttl = command({
   path: ["lease", "ttl"],
+  readsOnly: true,
   completes: { id: "leases" },
   negativeAnswers: ["LEASE_NOT_FOUND"],
   inSpace: true,

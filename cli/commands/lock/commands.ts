@@ -69,6 +69,7 @@ const lock = command({
 
 const locks = command({
   path: ["locks"],
+  readsOnly: true,
   inSpace: true,
   summary: "List the holders and waiters of locks",
   description:

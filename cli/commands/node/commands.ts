@@ -114,6 +114,7 @@ const install = command({
 
 const status = command({
   path: ["node", "status"],
+  readsOnly: true,
   negativeAnswers: ["NOT_FOUND"],
   inSpace: true,
   summary: "Show the status of one node",

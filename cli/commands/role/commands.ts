@@ -53,6 +53,7 @@ const revoke = command({
 
 const ls = command({
   path: ["role", "ls"],
+  readsOnly: true,
   managesAccess: true,
   summary: "List roles and their permissions",
   examples: [{ command: "proa role ls", description: "the role root always exists and has all permissions" }],
@@ -60,6 +61,7 @@ const ls = command({
 
 const show = command({
   path: ["role", "show"],
+  readsOnly: true,
   managesAccess: true,
   negativeAnswers: ["NOT_FOUND"],
   summary: "Show the permissions of a role",

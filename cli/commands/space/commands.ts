@@ -33,6 +33,7 @@ const create = command({
 
 const ls = command({
   path: ["space", "ls"],
+  readsOnly: true,
   summary: "List spaces with their leaders and sizes",
   examples: [
     { command: "proa space ls", description: "the space default always exists and is listed first" },
@@ -42,6 +43,7 @@ const ls = command({
 
 const show = command({
   path: ["space", "show"],
+  readsOnly: true,
   completes: { name: "spaces" },
   negativeAnswers: ["NOT_FOUND"],
   summary: "Show one space",

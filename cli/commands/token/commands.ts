@@ -21,6 +21,7 @@ const create = command({
 
 const ls = command({
   path: ["token", "ls"],
+  readsOnly: true,
   summary: "List the ids and expiry times of join tokens",
   examples: [{ command: "proa token ls", description: "the cluster does not store the tokens themselves" }],
 });

@@ -13,6 +13,7 @@ import type { HttpServer, ServerRequest } from "../../../src/net/http/types.ts";
 import type { Runtime } from "../../../src/runtime/runtime.ts";
 import { serveGatewayPage } from "../../../src/ui/serve.ts";
 import type { Forwarder } from "./forwarder.ts";
+import type { Flag } from "../../../src/lib/connected_command.ts";
 
 export interface GatewayOptions {
   readonly runtime: Pick<Runtime, "serve">;
@@ -24,7 +25,7 @@ export interface GatewayOptions {
   /** The user's client certificate, for the page's check of its expiry. */
   readonly certificate: () => Promise<Examination["ownCertificate"]>;
   /** The flags with which the commands that the page prints reach this cluster. They hold no secret. */
-  readonly flags: readonly string[];
+  readonly flags: readonly Flag[];
   /** Called when a browser has exchanged the ticket for a session. */
   readonly onSignIn: () => void;
 }

@@ -22,6 +22,7 @@ import { formatHostPort } from "../../../src/api/server_list.ts";
 import { unpin } from "../../../src/lib/pinned_endpoint.ts";
 import { resolveEndpoints } from "../../../src/client/host_names.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
+import type { Flag } from "../../../src/lib/connected_command.ts";
 
 export async function openDashboard({ print, port, dir }: RequestOf<"ui">, context: Context): Promise<void> {
   const demo = dir === undefined && demoDirectory(context.env) === null ? null : clusterIn(dir, context);
@@ -37,9 +38,9 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
   if (first !== undefined && (port !== undefined || (isSecure && isInteractive))) {
     const isDemo = demo !== null && endpoints.every((endpoint) => demoServices.includes(endpoint));
     const demoSecret = isDemo ? ensureSecret(demo.layout.faultsDirectory) : null;
-    // The page names its own space.
+    // The page names its own space and cluster.
     const ownFlags = connectionFlags(context).filter(([flag]) => flag !== "--space");
-    const flags = dir === undefined ? ownFlags.flat() : ["--endpoints", endpoints.join(",")];
+    const flags: readonly Flag[] = dir === undefined ? ownFlags : [["--endpoints", endpoints.join(",")]];
     const options = { connection: { endpoints, security, authorization }, port: port ?? 0, print, demoSecret, flags };
     return (await import("./serve.ts")).serveDashboard(options, context);
   }

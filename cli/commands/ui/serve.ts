@@ -15,13 +15,14 @@ import { readContexts, type SavedContext } from "../../../src/client/contexts.ts
 import { authorizationOf } from "../../../src/client/credentials.ts";
 import { type ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
+import type { Flag } from "../../../src/lib/connected_command.ts";
 
 export interface ServeOptions {
   readonly connection: Connection;
   readonly port: number;
   readonly print: boolean;
   readonly demoSecret: string | null;
-  readonly flags: readonly string[];
+  readonly flags: readonly Flag[];
 }
 
 export async function serveDashboard(

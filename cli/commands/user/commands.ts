@@ -53,6 +53,7 @@ const revoke = command({
 
 const ls = command({
   path: ["user", "ls"],
+  readsOnly: true,
   managesAccess: true,
   summary: "List users and their roles",
   examples: [{ command: "proa user ls", description: "needs the role root" }],
@@ -60,6 +61,7 @@ const ls = command({
 
 const show = command({
   path: ["user", "show"],
+  readsOnly: true,
   managesAccess: true,
   negativeAnswers: ["NOT_FOUND"],
   summary: "Show a user's roles and permissions",

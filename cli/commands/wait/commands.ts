@@ -6,6 +6,7 @@ import { integer, memberList, text } from "../../parser/values.ts";
 
 const leader = command({
   path: ["wait", "leader"],
+  readsOnly: true,
   runsLong: true,
   waitsForContext: true,
   inSpace: true,
@@ -21,6 +22,7 @@ const leader = command({
 
 const ready = command({
   path: ["wait", "ready"],
+  readsOnly: true,
   runsLong: true,
   waitsForContext: true,
   inSpace: true,
@@ -36,6 +38,7 @@ const ready = command({
 
 const members = command({
   path: ["wait", "members"],
+  readsOnly: true,
   completes: { ids: "nodes" },
   runsLong: true,
   waitsForContext: true,
@@ -48,6 +51,7 @@ const members = command({
 
 const key = command({
   path: ["wait", "key"],
+  readsOnly: true,
   runsLong: true,
   waitsForContext: true,
   inSpace: true,

@@ -12,7 +12,7 @@ import { exchange, endpointFailureOf, type Exchange, type HttpResponse, type Htt
 import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
 import type { Security } from "../security.ts";
-import { type ClusterChoice, clusterHeader, recoveredFromHeader } from "../cluster_choice.ts";
+import { type ClusterChoice, clusterHeader, clusterReportIn } from "../cluster_choice.ts";
 import type { RouteName, AnyRouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody } from "../../api/types.ts";
 import { levelRaisedHeader } from "../../api/http.ts";
@@ -306,9 +306,8 @@ export class HttpClient {
   }
 
   private recordCluster(endpoint: string, headers: Headers): void {
-    const cluster = headers.get(clusterHeader);
-    const origins = headers.get(recoveredFromHeader)?.split(",");
-    if (cluster !== null) this.options.clusters?.record(endpoint, { cluster_id: cluster, recovered_from: origins });
+    const report = clusterReportIn(headers);
+    if (report !== null) this.options.clusters?.record(endpoint, report);
   }
 
   private foreignFailure(endpoint: string): EndpointFailure | null {

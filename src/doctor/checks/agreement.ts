@@ -5,6 +5,7 @@ import type { Finding, Severity } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
 import { featuresBetween } from "../../wire/level.ts";
 import { nodesText } from "../../lib/phrases.ts";
+import { type Hint, proa } from "../../lib/errors.ts";
 
 interface SharedSetting {
   readonly check: string;
@@ -16,7 +17,7 @@ interface SharedSetting {
   /** The consequence of the difference. */
   readonly consequence: string;
   /** The fix for a node that differs from the majority. */
-  readonly fix: (examination: Examination, outliers: { readonly id: number; readonly expected: string }) => string;
+  readonly fix: (examination: Examination, outliers: { readonly id: number; readonly expected: string }) => Hint;
 }
 
 const sharedSettings: readonly SharedSetting[] = [
@@ -26,7 +27,7 @@ const sharedSettings: readonly SharedSetting[] = [
     read: ({ transport }) => transport.kind,
     pluralName: "transports",
     consequence: "they cannot communicate",
-    fix: (examination, { id, expected }) => restartCommandWith(examination, id, `--transport ${expected}`),
+    fix: (examination, { id, expected }) => restartCommandWith(examination, id, { flags: ["--transport", expected] }),
   },
   {
     check: "keys",
@@ -35,12 +36,13 @@ const sharedSettings: readonly SharedSetting[] = [
     pluralName: "cluster keys",
     consequence: "they cannot communicate",
     fix: (examination, { id, expected }) =>
-      restartCommandWith(
-        examination,
-        id,
+      restartCommandWith(examination, id, {
         // Only --insecure drops a recorded key, and it drops the TLS, audit, bind and transport settings too.
-        expected === "none" ? "--insecure ITS_FLAGS_WITHOUT_THE_KEY" : "--cluster-key-file FILE_OF_THE_OTHERS",
-      ),
+        flags:
+          expected === "none"
+            ? ["--insecure", "ITS_FLAGS_WITHOUT_THE_KEY"]
+            : ["--cluster-key-file", "FILE_OF_THE_OTHERS"],
+      }),
   },
   {
     check: "versions",
@@ -61,7 +63,7 @@ const sharedSettings: readonly SharedSetting[] = [
     pluralName: "election timeouts",
     consequence: "the nodes with the shortest timeout start most elections",
     fix: (examination, { id, expected }) =>
-      restartCommandWith(examination, id, `--election-timeout ${expected.replace(" ", "")}`),
+      restartCommandWith(examination, id, { flags: ["--election-timeout", expected.replace(" ", "")] }),
   },
 ];
 
@@ -106,5 +108,5 @@ export function levelFindings({ reports, leader }: Examination): readonly Findin
   const known = Math.min(...reports.map(({ level }) => level?.known ?? 0));
   if (known <= agreed || reports.length < (leader?.servers.length ?? 0)) return [];
   const message = `feature level ${known} is pending, after which older builds cannot return: it adds ${featuresBetween(agreed, known).join("; ")}`;
-  return [{ severity: "advice", check: "level", nodes: [], here: false, message, command: "proa cluster upgrade" }];
+  return [{ severity: "advice", check: "level", nodes: [], here: false, message, command: proa`cluster upgrade` }];
 }

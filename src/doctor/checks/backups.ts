@@ -2,8 +2,8 @@
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { encryptedWith } from "../fixes.ts";
-import { quoteWord } from "../../lib/shell_quote.ts";
 import { durationText } from "../../lib/duration.ts";
+import { type Hint, proa } from "../../lib/errors.ts";
 
 export function backupFindings({ backup, isManaged }: Examination): readonly Finding[] {
   if (!backup) return [];
@@ -12,9 +12,9 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
   const { recipients = [], warning = null } = backup as Partial<typeof backup>;
   const span = durationText(backup.age_ms ?? 0, "words");
   const age = last === null ? "no verified backup is recorded" : `the last verified backup is ${span} old`;
-  const setAgain = `proa cluster set ${quoteWord(`backup_to=${to ?? ""}`)}`;
+  const setAgain = proa`cluster set ${`backup_to=${to ?? ""}`}`;
   const findings: Finding[] = [];
-  const add = (message: string, command = "proa backup status"): void => {
+  const add = (message: string, command: Hint = proa`backup status`): void => {
     findings.push({ severity: "warning", check: "backups", nodes: [], here: false, message, command });
   };
   if (state === "failing") add(`scheduled backups fail, and ${age}: ${error ?? ""}`);
@@ -25,9 +25,9 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
       setAgain,
     );
   else if (warning !== null) add(`${warning}; if the directory is right, set it again`, setAgain);
-  if (backup.unpruned !== undefined) add(backup.unpruned, "proa backup ls");
+  if (backup.unpruned !== undefined) add(backup.unpruned, proa`backup ls`);
   if (isManaged && to !== null && recipients.length === 0) {
-    const command = encryptedWith("proa cluster set");
+    const command = encryptedWith(proa`cluster set`);
     add("scheduled backups are not encrypted, and they contain the key of the cluster's CA", command);
   }
   return findings;

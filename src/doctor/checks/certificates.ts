@@ -4,8 +4,9 @@ import type { Finding, Severity } from "../finding.ts";
 import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
 import { nodesText } from "../../lib/phrases.ts";
-import { forShell, optionWords, quoteAlways, quoteLine } from "../../lib/shell_quote.ts";
-import { rotationLine } from "../../lib/rotation_advice.ts";
+import { forShell, optionWords, quoteAlways } from "../../lib/shell_quote.ts";
+import { rotationCommand } from "../../lib/rotation_advice.ts";
+import { type Hint, proa } from "../../lib/errors.ts";
 
 const searchLog = forShell({ posix: "grep 'cannot renew'", windows: 'findstr /c:"cannot renew"' });
 
@@ -44,16 +45,19 @@ export function certificateFindings(examination: Examination): readonly Finding[
       if (isNode && isManaged)
         return [expiryFinding(subject, { until, nodes, here: false, command: `${searchLog} LOG_OF_THE_NODE` })];
       const command = isNode
-        ? `proa cert node --servers ${quoteAlways(servers?.join(";") ?? "LIST")}, and copy the files to their nodes`
+        ? [
+            proa`cert node --servers`,
+            ` ${quoteAlways(servers?.join(";") ?? "LIST")}, and copy the files to their nodes`,
+          ]
         : isManaged
-          ? rotationLine()
-          : "proa cert ca --renew, and give ca.crt to all nodes and clients";
+          ? rotationCommand()
+          : [proa`cert ca --renew`, ", and give ca.crt to all nodes and clients"];
       return [expiryFinding(subject, { until, nodes, here: false, command })];
     },
   );
   if (ownCertificate === null || !expiresSoon(ownCertificate))
     return [...findings, ...clientFindings(examination, null)];
-  const { name, until, renewal: command = `proa cert client ${quoteLine([name])}` } = ownCertificate;
+  const { name, until, renewal: command = proa`cert client ${name}` } = ownCertificate;
   const subject = `the client certificate ${name}`;
   return [
     ...findings,
@@ -76,15 +80,8 @@ function clientFindings(
   return all
     .filter((one) => own.length !== 1 || one !== own[0])
     .map(({ serial, name, until }) => {
-      const issue = quoteLine([
-        "proa",
-        "context",
-        "export",
-        "FILE",
-        ...optionWords("for", name),
-        ...(isManaged ? [] : ["--ca-key", "CA_KEY"]),
-      ]);
-      const command = `${issue}${isManaged ? " on a host" : ""}, and import the file on the client with --replace`;
+      const issue = proa`context export FILE ${optionWords("for", name)} ${isManaged ? [] : ["--ca-key", "CA_KEY"]}`;
+      const command = [issue, `${isManaged ? " on a host" : ""}, and import the file on the client with --replace`];
       const subject = `the client certificate ${serial} of ${name} has no successor, and`;
       return {
         ...expiryFinding(subject, { until, nodes: [], here: false, command }),
@@ -98,29 +95,32 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
   if (ca === undefined) return [];
   const { previous, exposed_to: exposed } = ca;
   const nodes = [...ca.waiting_for, ...ca.missed_by];
-  const finding = (message: string, command: string, more: Partial<Finding> = {}): readonly Finding[] => [
+  const finding = (message: string, command: Hint, more: Partial<Finding> = {}): readonly Finding[] => [
     { severity: "warning", check: "certificates", nodes, here: false, message, command, ...more },
   ];
   // A rotation continues by itself. Repeating its command would replace the overlap that the operator has chosen.
   if (previous !== null && nodes.length > 0) {
     const message = `the old CA stays trusted, because its rotation waits for ${nodesText(nodes)}: start a node that is down, or remove it`;
-    return finding(message, "proa cluster status");
+    return finding(message, proa`cluster status`);
   }
   if (previous !== null) {
     const message = `the old CA stays trusted until ${previous.ends_at}, and clients that have only that CA are then locked out`;
-    const command = "proa context export FILE --for USER on a host, and import the file on each client with --replace";
+    const command = [
+      proa`context export FILE --for USER`,
+      " on a host, and import the file on each client with --replace",
+    ];
     return finding(message, command, { severity: "advice", runsElsewhere: true });
   }
   const trusted = [...machines.values()].flatMap(({ certificates }) =>
     certificates.filter(({ kind }) => kind !== "node"),
   );
   if (trusted.length > 0 && trusted.every(({ from }) => from !== undefined && Date.parse(from) > Date.now()))
-    return finding("the CA is not valid yet, so no host can join", rotationLine());
+    return finding("the CA is not valid yet, so no host can join", rotationCommand());
   if (nodes.length === 0) return [];
   const exposing = exposed.filter((id) => nodes.includes(id));
   if (exposing.length > 0) {
     const message = `${nodesText(exposing)} missed the end of the old CA, and may expose the key of the new CA`;
-    return finding(message, rotationLine({ force: true }));
+    return finding(message, rotationCommand({ force: true }));
   }
   const command = "if it cannot connect, copy pki/ca.crt and pki/ca.key from another node, and restart it";
   return finding(`${nodesText(nodes)} missed the end of the old CA`, command);

@@ -1,10 +1,10 @@
 /** The items of the production checklist that the cluster can see. They are only advice, so they change no exit code. */
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { encryptedWith } from "../fixes.ts";
+import { encryptedWith, inSequence } from "../fixes.ts";
 import { listText, nodesText } from "../../lib/phrases.ts";
-import { andThen } from "../../lib/shell_quote.ts";
-import { rotationLine } from "../../lib/rotation_advice.ts";
+import { rotationCommand } from "../../lib/rotation_advice.ts";
+import { proa } from "../../lib/errors.ts";
 
 const common = { severity: "advice", nodes: [], here: false } as const;
 
@@ -27,7 +27,7 @@ function exposedCaFindings({ ca, isManaged }: Examination): readonly Finding[] {
   ];
   if (disks.length === 0) return [];
   const message = `${listText(disks)} may hold the key of the CA`;
-  const command = rotationLine({ force: ca.missed_by.length > 0 });
+  const command = rotationCommand({ force: ca.missed_by.length > 0 });
   return [{ ...common, check: "certificates", message, command }];
 }
 
@@ -40,14 +40,14 @@ function joinTokenFindings({ joinTokens = [] }: Examination): readonly Finding[]
     ? "unless hosts must be able to join unattended"
     : "once all hosts have joined";
   const message = `${subject} can still add a member with full access: revoke ${pronoun} ${when}`;
-  const command = valid.map(({ id }) => `proa token revoke ${id}`).join(andThen);
+  const command = inSequence(valid.map(({ id }) => proa`token revoke ${id}`));
   return [{ ...common, check: "join_tokens", message, command }];
 }
 
 function noBackupFindings({ backup, isManaged }: Examination): readonly Finding[] {
   if (backup?.state !== "off") return [];
   const message = "no backups are scheduled: choose an existing directory or an S3 address outside the cluster";
-  const schedule = "proa cluster set backup_to=DIRECTORY";
+  const schedule = proa`cluster set backup_to=DIRECTORY`;
   // Otherwise the first backup would expose the CA key, and following the advice would cause a warning.
   const needsKey = isManaged && ((backup as Partial<typeof backup>).recipients ?? []).length === 0;
   const key = needsKey ? ", and keep identity.txt, which a restore needs" : "";

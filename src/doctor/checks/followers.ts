@@ -5,6 +5,7 @@ import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { unusedId } from "../fixes.ts";
 import { andThen } from "../../lib/shell_quote.ts";
+import { proa } from "../../lib/errors.ts";
 
 export function followerFindings({ leader, lagging, reports, view }: Examination): readonly Finding[] {
   const hasAlarm = (id: number): boolean => view.alarms.some(({ kind, node }) => kind === "ROLLBACK" && node === id);
@@ -15,7 +16,7 @@ export function followerFindings({ leader, lagging, reports, view }: Examination
   const loading = reports.filter(
     (report) => report.catching_up === true && report.leader !== null && !known.has(report.node_id),
   );
-  const common = { check: "lag", here: false, command: "proa cluster status --watch" };
+  const common = { check: "lag", here: false, command: proa`cluster status --watch` };
   return [
     ...stuck,
     ...loading.map(({ node_id: id }): Finding => {
@@ -36,10 +37,10 @@ function stuckFinding({ id, state }: PeerReport, reports: Examination["reports"]
   if (exclusion === undefined) return [];
   const common = { severity: "critical", nodes: [id], here: false, message: `node ${id} ${exclusion}` } as const;
   if (state !== "unreadable") {
-    const command = `proa cluster remove ${id}${andThen}proa cluster add ${unusedId(reports)} HOST:PORT`;
+    const command = [proa`cluster remove ${id}`, andThen, proa`cluster add ${unusedId(reports)} HOST:PORT`];
     return [{ ...common, check: "disk", command }];
   }
   const reason = reports.find(({ node_id }) => node_id === id)?.unreadable ?? "the next entry";
-  const command = "proa node stop --data DIRECTORY, then restart it with --existing and the build of the others";
+  const command = [proa`node stop --data DIRECTORY`, ", then restart it with --existing and the build of the others"];
   return [{ ...common, check: "versions", message: `${common.message}: ${reason}`, command }];
 }

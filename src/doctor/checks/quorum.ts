@@ -1,6 +1,6 @@
 /** Whether the cluster has a quorum, and how many more failures it tolerates. */
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
-import type { ProaError } from "../../lib/errors.ts";
+import { type Hint, proa, type ProaError } from "../../lib/errors.ts";
 import { type NodeRow, recoveredText, stallOf } from "../../api/cluster_view.ts";
 import { spacesText } from "../../api/status_notes.ts";
 import { type Examination, isReplica } from "../examination.ts";
@@ -61,7 +61,7 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
   if (view.leader === null) {
     const message =
       "no leader: a majority responds but has not elected one; check that the nodes reach each other's peer ports";
-    return [{ ...common, severity: "critical", nodes: [], message, command: "proa cluster status --watch" }];
+    return [{ ...common, severity: "critical", nodes: [], message, command: proa`cluster status --watch` }];
   }
   if (missing.length > 0) {
     const next = spare === 0 ? "one more failure stops the cluster" : `${spare} more may fail`;
@@ -77,7 +77,9 @@ function recoveryAdvice(examination: Examination, missing: readonly NodeRow[]): 
   if (examination.isDemo || wasRecovered(examination) || missing.every(mayRun)) return [];
   const message =
     "only if the majority is lost permanently, create a new cluster from a surviving node, which may lose writes; run this on its host";
-  return [{ ...common, severity: "advice", nodes: [], message, command: `proa node stop${andThen}proa node recover` }];
+  return [
+    { ...common, severity: "advice", nodes: [], message, command: [proa`node stop`, andThen, proa`node recover`] },
+  ];
 }
 
 /** Whether a recovered node runs beside this cluster. Its old nodes must then be stopped, not repaired. */
@@ -106,21 +108,21 @@ function tooFewVotersFinding(examination: Examination): Finding {
 }
 
 /** The command that adds a voter. */
-export function growCommand(examination: Examination): string {
+export function growCommand(examination: Examination): Hint {
   const { reports, isManaged, isDemo, view, authority } = examination;
   const learner = view.nodes.find(
     ({ id, state }) =>
       authority?.members.learners.includes(id) === true && !isMissing(state) && state !== "out_of_service",
   );
-  if (learner !== undefined) return `proa cluster promote ${learner.id}`;
+  if (learner !== undefined) return proa`cluster promote ${learner.id}`;
   const join = `on a new host: ${joinCommand("TOKEN", ["HOST"])}`;
-  if (isManaged) return `proa token create; ${join}`;
+  if (isManaged) return [proa`token create`, `; ${join}`];
   const id = unusedId(reports);
   const address = reports[0]?.servers[0]?.replicate ?? "";
   // A node that was started without flags is node 1, has never had peers, and is unreachable from other hosts.
   if (id === 2 && !isDemo && !reports.some(isReplica) && isLoopbackName(parseHost(address)?.name ?? ""))
-    return `${restartCommandWith(examination, 1, "--init --advertise HOST")}; ${join}`;
-  return `proa cluster add ${id} HOST:PORT`;
+    return [...restartCommandWith(examination, 1, { flags: ["--init", "--advertise", "HOST"] }), `; ${join}`];
+  return proa`cluster add ${id} HOST:PORT`;
 }
 
 function isMissing(state: NodeRow["state"]): boolean {
@@ -148,17 +150,15 @@ function missingLearnerFinding(examination: Examination, node: NodeRow): Finding
   return { ...common, severity: "warning", nodes: [node.id], message, command: fixForMissing(examination, [node]) };
 }
 
-function fixForMissing(examination: Examination, nodes: readonly NodeRow[]): string {
+function fixForMissing(examination: Examination, nodes: readonly NodeRow[]): Hint {
   if (wasRecovered(examination)) return stopOldNodeCommand;
   const missing = nodes.filter(({ state }) => state !== "stalled");
   if (missing.length === 0) return kernelLogCommand;
   const untrusted = missing.find((node) => tlsErrorOf(examination, node) !== undefined);
-  if (untrusted !== undefined) return `proa cert show ${untrusted.service}`;
+  if (untrusted !== undefined) return proa`cert show ${untrusted.service}`;
   const areAllCutOff = missing.every(({ state }) => state === "cut_off");
   if (examination.isDemo)
-    return areAllCutOff || missing.some((node) => isUnresponsive(examination, node))
-      ? "proa demo heal"
-      : "proa demo up";
+    return areAllCutOff || missing.some((node) => isUnresponsive(examination, node)) ? proa`demo heal` : proa`demo up`;
   const [first] = missing;
   if (missing.every(({ state }) => state === "replicating")) return probeCommand(first?.service);
   const unreachable = missing.filter(({ state }) => state === "unreachable").map(({ service }) => service);
@@ -169,7 +169,7 @@ function fixForMissing(examination: Examination, nodes: readonly NodeRow[]): str
 }
 
 /** The host of a stopped node refuses connections. After a timeout, the process may run and wait for its disk. */
-function fixForSilent(examination: Examination, failures: Examination["silent"]): string {
+function fixForSilent(examination: Examination, failures: Examination["silent"]): Hint {
   const mayRun = !examination.isDemo && failures.length > 0 && failures.every(({ cause }) => cause === "timeout");
   return mayRun ? processCommand : startCommand(examination);
 }
@@ -203,6 +203,6 @@ function conflictFindings({ view, reports }: Examination): readonly Finding[] {
     severity: "critical",
     nodes: reports.map(({ node_id }) => node_id),
     message,
-    command: `proa node status -e ${view.nodes[0]?.service ?? "HOST:PORT"}`,
+    command: proa`node status -e ${view.nodes[0]?.service ?? "HOST:PORT"}`,
   }));
 }

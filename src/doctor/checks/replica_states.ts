@@ -2,6 +2,7 @@
 import { type Examination, isReplica } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { nodesText } from "../../lib/phrases.ts";
+import { proa } from "../../lib/errors.ts";
 
 export function replicaStateFindings({ reports, replicaHashes: hashes }: Examination): readonly Finding[] {
   const ids = reports.filter((report) => isReplica(report) && !report.removed).map(({ node_id }) => node_id);
@@ -15,11 +16,15 @@ export function replicaStateFindings({ reports, replicaHashes: hashes }: Examina
     const message =
       `the replicas have diverged: their states differ after command ${second[0]?.sequence}, ` +
       `so they run different code or apply is not deterministic: ${parts.join(", ")}`;
-    const command = `deploy the same code everywhere, then proa cluster remove ${hasMajority ? nodes[0] : "ID"}, and add a replica with a new id`;
+    const command = [
+      "deploy the same code everywhere, then ",
+      proa`cluster remove ${(hasMajority ? nodes[0] : undefined) ?? "ID"}`,
+      ", and add a replica with a new id",
+    ];
     return [{ ...finding, severity: "critical", nodes, message, command }];
   }
   const missing = ids.filter((id) => hashes.length < 2 || !hashes.some((hash) => hash.id === id));
   if (ids.length < 2 || missing.length === 0) return [];
   const message = `the state of ${nodesText(missing)} was not compared: the replica runs version 0.2.0, lags, has too much state for the timeout, or does not serve it to this client`;
-  return [{ ...finding, severity: "advice", nodes: missing, message, command: "proa doctor --timeout 60s" }];
+  return [{ ...finding, severity: "advice", nodes: missing, message, command: proa`doctor --timeout 60s` }];
 }

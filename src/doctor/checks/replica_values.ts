@@ -1,16 +1,17 @@
 /** Reports the values in which the replicas of a space differ. `compare_replicas.ts` finds them. */
 import { displayKey } from "../../lib/key_text.ts";
 import { listText, nodesText } from "../../lib/phrases.ts";
-import { quoteLine } from "../../lib/shell_quote.ts";
 import type { Comparison, Difference } from "../compare_replicas.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
+import { directoryOf } from "../fixes.ts";
+import { proa } from "../../lib/errors.ts";
 
 const finding = { check: "replicas", here: false };
 
 /** `comparisons` are by the name of the space. */
 export function replicaValueFindings(
-  { machines }: Pick<Examination, "machines">,
+  examination: Pick<Examination, "machines">,
   comparisons: ReadonlyMap<string, Comparison>,
 ): readonly Finding[] {
   const findings = [...comparisons].flatMap(([space, { differences }]) =>
@@ -20,20 +21,20 @@ export function replicaValueFindings(
       if (usual.length === others[0]?.length) {
         const nodes = [usual, ...others].flat().sort((a, b) => a - b);
         const message = `${nodesText(nodes)} have different values for ${where}, and no majority shows which is right`;
-        return { ...finding, severity: "critical", nodes, message, command: `proa kv put --space ${space} KEY VALUE` };
+        return { ...finding, severity: "critical", nodes, message, command: proa`kv put --space ${space} KEY VALUE` };
       }
       const nodes = others.flat();
       const [first = 0] = nodes;
-      const data = quoteLine([machines.get(first)?.start?.directory ?? "DIRECTORY"]);
+      const data = directoryOf(examination, first);
       const verb = nodes.length === 1 ? "differs" : "differ";
       const message = `${nodesText(nodes)} ${verb} from ${nodesText(usual)} in ${where}; check that the majority is right, and run this on the host of node ${first}`;
-      return { ...finding, severity: "critical", nodes, message, command: `proa node repair --data ${data}` };
+      return { ...finding, severity: "critical", nodes, message, command: proa`node repair --data ${data}` };
     }),
   );
   const nodes = [...new Set([...comparisons.values()].flatMap(({ skipped }) => skipped))].sort((a, b) => a - b);
   if (nodes.length === 0) return findings;
   const message = `the values of ${nodesText(nodes)} were not compared: a node needs a release after 0.5.0, readable data, and a client port that this machine can reach`;
-  return [...findings, { ...finding, severity: "advice", nodes, message, command: "proa cluster status" }];
+  return [...findings, { ...finding, severity: "advice", nodes, message, command: proa`cluster status` }];
 }
 
 function keysText(differences: readonly Difference[]): string {

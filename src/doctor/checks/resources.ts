@@ -7,6 +7,8 @@ import { forShell, quoteLine } from "../../lib/shell_quote.ts";
 import { sizeText } from "../../lib/size.ts";
 import { nodesText } from "../../lib/phrases.ts";
 import { marginInodesOf } from "../../lib/file_system_size.ts";
+import { releasedHintParts } from "../../lib/released_texts.ts";
+import { proa } from "../../lib/errors.ts";
 
 /** What a node needs besides room for its log and snapshots to grow, and for its values in a received snapshot. Bytes. */
 const headroomBytesMin = 256 * 1024 * 1024;
@@ -63,11 +65,18 @@ function groupByMachine({ here }: Examination, machines: readonly NodeMachine[])
 }
 
 function fileFindings({ nodes, here, machine, text }: MachineGroup): readonly Finding[] {
-  const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
-  const repair = `proa doctor --scrub; if the problem remains, proa backup save FILE while the node still runs; with other voters, then proa node repair --data ${directory}`;
+  const repair = [
+    proa`doctor --scrub`,
+    "; if the problem remains, ",
+    proa`backup save FILE`,
+    " while the node still runs; with other voters, then ",
+    proa`node repair --data ${machine.start?.directory ?? "DIRECTORY"}`,
+  ];
   return (machine.files?.problems ?? []).map((problem) => {
     const message = `${text} ${problem.is_value === true ? "cannot read some values" : "cannot use a file that it needs"}: ${problem.message}`;
-    return { severity: "warning", check: "files", nodes, here, message, command: problem.hint ?? repair };
+    // Compatibility (0.6.0): nodes send only the text of the hint.
+    const command = problem.hint_parts ?? (problem.hint === null ? repair : releasedHintParts(problem.hint));
+    return { severity: "warning", check: "files", nodes, here, message, command };
   });
 }
 
@@ -137,7 +146,7 @@ function budgetFindings(examination: Examination, [id, { work }]: NodeMachine): 
   const message =
     `large requests waited for memory on node ${id}, whose budget is ${sizeText(work.limit_bytes)}, and ${client} took ` +
     `${percent}% of what was used in the last 5 to 10 minutes: send fewer large requests at once, or raise the memory limit`;
-  const command = restartCommandWith(examination, id, "--memory-limit SIZE");
+  const command = restartCommandWith(examination, id, { flags: ["--memory-limit", "SIZE"] });
   return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, command }];
 }
 
@@ -147,7 +156,7 @@ function openItemFindings(examination: Examination, [id, { work }]: NodeMachine)
   const message =
     `connections, streams and watches take ${percent}% of their memory on node ${id}, and further ones are refused at the ` +
     "limit: close those that are unused, or raise the memory limit";
-  const command = restartCommandWith(examination, id, "--memory-limit SIZE");
+  const command = restartCommandWith(examination, id, { flags: ["--memory-limit", "SIZE"] });
   return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, command }];
 }
 

@@ -3,9 +3,10 @@ import type { NodeReport } from "../../api/node_status.ts";
 import type { Json } from "../../api/types.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
+import { proa } from "../../lib/errors.ts";
 
 const weekMs = 7 * 86_400_000;
-const command = "proa doctor --scrub";
+const command = proa`doctor --scrub`;
 
 export function scrubFindings({ reports }: Examination): readonly Finding[] {
   return reports.flatMap((report) =>
@@ -17,7 +18,7 @@ export function scrubFindings({ reports }: Examination): readonly Finding[] {
 export function unfinishedScrubFindings(nodes: Json<"fileTaskResult">["nodes"]): readonly Finding[] {
   return nodes.flatMap(({ id, pass, reason = "the scrub is still running" }) =>
     pass === undefined
-      ? { ...findingOf("warning", id, `was not verified: ${reason}`), command: "proa cluster status --json" }
+      ? { ...findingOf("warning", id, `was not verified: ${reason}`), command: proa`cluster status --json` }
       : [],
   );
 }

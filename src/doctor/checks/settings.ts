@@ -5,6 +5,7 @@ import { restartCommandWith } from "../fixes.ts";
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import { nodesText } from "../../lib/phrases.ts";
 import { andThen } from "../../lib/shell_quote.ts";
+import { type Hint, proa } from "../../lib/errors.ts";
 
 /** File systems that lose all data when the machine stops. */
 const memoryFileSystems = new Set(["tmpfs", "ramfs"]);
@@ -14,7 +15,7 @@ const networkFileSystems = new Set(["nfs", "cifs", "smb", "smb2", "9p"]);
 interface Rule {
   readonly applies: (node: StartedNode, examination: Examination) => boolean;
   readonly describe: (nodes: string) => string;
-  readonly fix: (examination: Examination, id: number) => string;
+  readonly fix: (examination: Examination, id: number) => Hint;
 }
 
 interface StartedNode {
@@ -35,7 +36,7 @@ const rules: readonly Rule[] = [
     applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needs_certificate && hasUsers === false,
     describe: (nodes) =>
       `anyone who can reach the client port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
-    fix: () => `proa user add root${andThen}proa auth enable`,
+    fix: () => [proa`user add root`, andThen, proa`auth enable`],
   },
   {
     applies: ({ id, start }, { reports, view }) =>
@@ -43,12 +44,13 @@ const rules: readonly Rule[] = [
       view.health !== "healthy" &&
       reports.some(({ servers }) => servers.some((server) => server.id === id && isExposed(server.replicate))),
     describe: (nodes) => `${nodes} listens for peers on a loopback address, which other hosts cannot reach`,
-    fix: (examination, id) => restartCommandWith(examination, id, "--listen 0.0.0.0 --listen-client 0.0.0.0"),
+    fix: (examination, id) =>
+      restartCommandWith(examination, id, { flags: ["--listen", "0.0.0.0", "--listen-client", "0.0.0.0"] }),
   },
   {
     applies: ({ start }) => start.takes_faults && isExposed(start.service),
     describe: (nodes) => `${nodes} has fault injection enabled: --allow-faults is for tests`,
-    fix: (examination, id) => restartCommandWith(examination, id, ""), // a restart does not inherit --allow-faults
+    fix: (examination, id) => restartCommandWith(examination, id, { flags: [] }), // a restart does not inherit --allow-faults
   },
   {
     applies: ({ start, machine }) => !start.takes_faults && memoryFileSystems.has(machine.disk?.file_system ?? ""),
@@ -65,7 +67,8 @@ const rules: readonly Rule[] = [
     applies: ({ id, start }, { roundTrips }) =>
       isExposed(start.replicate) && (roundTrips.get(id) ?? 0) > start.election_timeout_ms / 4, // on loopback it is only load
     describe: (nodes) => `the election timeout is too short for the latency to ${nodes}: it should be ten round trips`,
-    fix: (examination, id) => restartCommandWith(examination, id, "--election-timeout 2s --heartbeat 200ms"),
+    fix: (examination, id) =>
+      restartCommandWith(examination, id, { flags: ["--election-timeout", "2s", "--heartbeat", "200ms"] }),
   },
 ];
 

@@ -5,6 +5,7 @@ import { stallOf, unavailableText } from "../../api/cluster_view.ts";
 import { unmovedSpacesOf, unmovedText } from "../../api/status_notes.ts";
 import { nodesText } from "../../lib/phrases.ts";
 import { sizeText } from "../../lib/size.ts";
+import { proa } from "../../lib/errors.ts";
 
 const common = { nodes: [], here: false } as const;
 
@@ -29,7 +30,7 @@ export function spaceFindings({
     ...[...Map.groupBy(unavailable, stalledVoterOf)].map(([stalled, names]) => unavailableFinding(names, stalled)),
     ...moving,
     ...unmovedSpacesOf(reports).map((unmoved): Finding => {
-      const command = `proa space set ${unmoved.names[0] ?? "NAME"} --voters IDS`;
+      const command = proa`space set ${unmoved.names[0] ?? "NAME"} --voters IDS`;
       return { ...common, check: "spaces", severity: "advice", message: unmovedText(unmoved), command };
     }),
     ...full.map(quotaFinding),
@@ -43,7 +44,7 @@ function movingFinding(space: SpaceReport, clusterVoters: readonly number[]): re
   const [verb, until] = missing.length === 1 ? ["does", "it does"] : ["do", "they do"];
   const message = `${nodesText(missing)} ${verb} not vote in the space ${space.name} yet: stop no other voter until ${until}`;
   return [
-    { ...common, check: "spaces", severity: "warning", message, command: `proa cluster status --space ${space.name}` },
+    { ...common, check: "spaces", severity: "warning", message, command: proa`cluster status --space ${space.name}` },
   ];
 }
 
@@ -52,7 +53,7 @@ function unavailableFinding(names: readonly string[], stalledVoter: number | und
     stalledVoter === undefined
       ? "too few voters can reach each other"
       : `too few voters work, and the disk of node ${stalledVoter} is stalled`;
-  const command = `proa cluster status --space ${names[0] ?? "NAME"}`;
+  const command = proa`cluster status --space ${names[0] ?? "NAME"}`;
   return { ...common, check: "spaces", severity: "critical", message: `${unavailableText(names)}: ${cause}`, command };
 }
 
@@ -65,6 +66,6 @@ function quotaFinding({ name, bytes, quota_bytes: quota }: SpaceReport): Finding
     check: "quota",
     severity: "warning",
     message,
-    command: `proa space set ${name} --quota ${2 * Math.max(size, limit)}`,
+    command: proa`space set ${name} --quota ${2 * Math.max(size, limit)}`,
   };
 }

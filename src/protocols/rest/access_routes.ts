@@ -12,7 +12,7 @@ import {
   readUser,
 } from "../../service/access/users.ts";
 import { durationMs } from "../../lib/duration.ts";
-import { invalidRequest, ProaError } from "../../lib/errors.ts";
+import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { userJson, roleJson, rightOf } from "../../service/access/rules_json.ts";
 import { addCertificate, listCertificates, revokeCertificate } from "../../service/access/certificates.ts";
 import { checkedName } from "../../service/access/policy_limits.ts";
@@ -156,7 +156,7 @@ async function findSpaces(
 
 function notFound(kind: "user" | "role", name: string): ProaError {
   return new ProaError("NOT_FOUND", `Cannot show ${kind} ${JSON.stringify(name)}: it does not exist`, {
-    hint: `proa ${kind} ls`,
+    hint: proa`${kind} ls`,
     secrets: secretsIn(name),
   });
 }

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type BackgroundSteps, onClock, runSteps } from "../../lib/background_steps.ts";
-import { CorruptError, ProaError } from "../../lib/errors.ts";
+import { CorruptError, type HintPart, hintText, proa, ProaError } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/key_text.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { FileReport } from "../../runtime/host_statistics.ts";
@@ -95,7 +95,7 @@ function* checkFiles(running: RunningDirectory): BackgroundSteps<FileReport> {
   const distinct = new Map(obstacles.map((error) => [error.message, error]));
   const problems = [...distinct.values()].slice(0, problemsMax).map((error) => ({
     message: error.message,
-    hint: error instanceof ProaError && !isDamage(error) ? (error.hint ?? null) : null, // the doctor suggests a repair
+    ...hintFields(error instanceof ProaError && !isDamage(error) ? error.hintParts : []), // the doctor suggests a repair
   }));
   return {
     problems: [...corruptKeyProblems(node), ...problems],
@@ -116,10 +116,19 @@ function corruptKeyProblems({ integrity }: Node): FileReport["problems"] {
     const more = versions.length > namedKeysMax ? " and more" : "";
     return {
       message: `no member that responds has an intact copy of ${names}${more} in space ${space}`,
-      hint: `start the missing members, or overwrite or delete those keys and run proa cluster compact --space ${space}`,
+      ...hintFields([
+        "start the missing members, or overwrite or delete those keys and run ",
+        proa`cluster compact --space ${space}`,
+      ]),
       is_value: true,
     };
   });
+}
+
+function hintFields(parts: readonly HintPart[]): Pick<FileReport["problems"][number], "hint" | "hint_parts"> {
+  if (parts.length === 0) return { hint: null };
+  const copies = parts.map((part) => (typeof part === "string" ? part : { command: [...part.command] }));
+  return { hint: hintText(parts, "posix"), hint_parts: copies };
 }
 
 function checkDatabase({ directory, owner }: RunningDirectory): void {

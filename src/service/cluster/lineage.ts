@@ -21,6 +21,11 @@ export function lineageChange(lineage: string): RecordChange {
   return { name: lineageRecord, ifRevision: 0, value: lineage };
 }
 
+/** Null until the node has applied the record. */
+export function recordedLineage(records: Records): string | null {
+  return records.get(lineageRecord)?.value ?? null;
+}
+
 /** Notes that the cluster with these records is recovered from the cluster `clusterId`. */
 export function recoveryChange(records: Records, clusterId: string): RecordChange {
   const ids = [clusterId, ...(recoveredFromField(records).recovered_from ?? [])];
@@ -37,7 +42,7 @@ export function recoveredFromField(records: Records): { readonly recovered_from?
 export function lineageField(node: NodeService): { readonly lineage?: string | null } {
   const { level, revision, appliedIndex } = node.view(groupZero);
   // Compatibility (0.4.0): a cluster that this release has created lacks the record.
-  if (level >= featureLevels.records) return { lineage: node.records.get(lineageRecord)?.value ?? node.clusterId };
+  if (level >= featureLevels.records) return { lineage: recordedLineage(node.records) ?? node.clusterId };
   if (level > 0 || revision > 1) return {};
   // The leader's empty entry can be applied before the lineage is in the log.
   if (node.isFounder) return { lineage: null };

@@ -4,10 +4,11 @@ import { useMemo, useState } from "preact/hooks";
 import { CommandLine } from "./command_line.tsx";
 import { useExcerpt } from "./long_list.tsx";
 import { integer } from "./texts.ts";
+import type { SuggestedCommand } from "../../lib/errors.ts";
 
 interface ListProps<Item> {
   readonly title: string;
-  readonly command: string;
+  readonly command: SuggestedCommand;
   /** Null until they have been read. */
   readonly items: readonly Item[] | null;
   readonly failure: string | null;
@@ -50,7 +51,7 @@ export function AccessList<Item>(props: ListProps<Item>): JSX.Element {
             onInput={({ currentTarget }) => setFilter(currentTarget.value)}
           />
         )}
-        <CommandLine text={command} />
+        <CommandLine command={command} />
       </div>
       {failure !== null && <p class="small error inset">{failure}</p>}
       {shown.length === 0 ? (

@@ -7,6 +7,7 @@ import { CertificatesPanel, JoinTokensPanel } from "./credential_panels.tsx";
 import { KeyAccessPanel } from "./key_access_panel.tsx";
 import { RolesPanel, UsersPanel } from "./policy_panels.tsx";
 import { displayName } from "./bytes.ts";
+import { proa } from "../../lib/errors.ts";
 
 export function AccessView(): JSX.Element {
   useEffect(watchAccess, []);
@@ -17,7 +18,7 @@ export function AccessView(): JSX.Element {
         <div class="head">
           <h2>Access</h2>
           <span class="grow" />
-          <CommandLine text="proa auth status" />
+          <CommandLine command={proa`auth status`} />
         </div>
         {value === null ? failure === null && <p class="dim inset">Loading…</p> : <Status viewer={value} />}
         {hasTls.value === false && (
@@ -52,7 +53,7 @@ function Status({ viewer: { hasUsers, user, isRoot } }: { readonly viewer: Viewe
     return (
       <p class="warning inset">
         Users are disabled: every client that can connect can read and write all keys, and administer the cluster. Users
-        and roles have no effect until you run <CommandLine text="proa auth enable" />
+        and roles have no effect until you run <CommandLine command={proa`auth enable`} />
       </p>
     );
   }

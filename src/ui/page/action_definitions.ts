@@ -1,11 +1,13 @@
 /** The actions for a node or a link, each with its command line and a description of its effect. Pure. */
 import type { ClusterView, LinkView, NodeView } from "./cluster_view.ts";
 import * as texts from "./texts.ts";
+import { proa, type SuggestedCommand } from "../../lib/errors.ts";
 
 export interface Action {
   readonly title: string;
-  /** The arguments after `proa`. */
-  readonly command: string;
+  readonly command: SuggestedCommand;
+  /** The node that becomes the leader. Every other action is a command of the demo. */
+  readonly newLeader?: number;
   /** The effect, shown before the action runs. */
   readonly effect: string;
   /** Whether the action repairs a fault. */
@@ -18,23 +20,24 @@ export interface Action {
 export function leaderActions(node: NodeView, { leader, space }: ClusterView): readonly Action[] {
   if (node.state !== "follower" || node.peer?.active !== true || leader === null) return [];
   const effect = `Node ${leader} transfers leadership. Writes pause for a few milliseconds.`;
-  return [{ title: "Make leader", command: `leader transfer${texts.spaceFlag(space)} --to ${node.id}`, effect }];
+  const command = proa`leader transfer ${space === "default" ? [] : ["--space", space]} --to ${node.id}`;
+  return [{ title: "Make leader", command, newLeader: node.id, effect }];
 }
 
 export function nodeActions(node: NodeView, cluster: ClusterView): readonly Action[] {
   const { id, state, label } = node;
   const avoidNode = id;
-  const restart = `demo restart ${id}`;
+  const restart = proa`demo restart ${id}`;
   if (state === "paused") {
     const resume = {
       title: "Resume",
-      command: `demo resume ${id}`,
+      command: proa`demo resume ${id}`,
       effect: "The process resumes and catches up.",
       isRepair: true,
     } as const;
     return [
       resume,
-      { title: "Kill", command: `demo kill ${id}`, effect: "The process is killed with SIGKILL.", avoidNode },
+      { title: "Kill", command: proa`demo kill ${id}`, effect: "The process is killed with SIGKILL.", avoidNode },
     ];
   }
   if (state === "gone") {
@@ -45,10 +48,10 @@ export function nodeActions(node: NodeView, cluster: ClusterView): readonly Acti
   const intactLinks = cluster.links.filter(isIntact).map(({ a, b }) => linkName(a, b));
   const loss = nodeLossEffect(node, cluster);
   return [
-    { title: "Kill", command: `demo kill ${id}`, effect: loss, avoidNode },
+    { title: "Kill", command: proa`demo kill ${id}`, effect: loss, avoidNode },
     {
       title: "Pause",
-      command: `demo pause ${id}`,
+      command: proa`demo pause ${id}`,
       effect: `The process is suspended, as in a long garbage collection. ${loss}`,
       avoidNode,
     },
@@ -57,7 +60,7 @@ export function nodeActions(node: NodeView, cluster: ClusterView): readonly Acti
       : [
           {
             title: "Isolate",
-            command: `demo partition --add ${intactLinks.join(",")}`,
+            command: proa`demo partition --add ${intactLinks.join(",")}`,
             effect: `The node keeps running, partitioned from its peers. ${loss}`,
           },
         ]),
@@ -88,18 +91,18 @@ export function linkActions(link: LinkView, cluster: ClusterView): readonly Acti
   const impact = isLeaderLink ? "The leader replicates over this link" : "Followers use this link only in elections";
   const heal: Action = {
     title: "Heal",
-    command: `demo heal ${name}`,
+    command: proa`demo heal ${name}`,
     effect: "The nodes reach each other again, without delay or loss.",
     isRepair: true,
   };
   const cut: Action = {
     title: "Cut",
-    command: `demo partition --add ${name}`,
+    command: proa`demo partition --add ${name}`,
     effect: `All messages are dropped. ${impact}.`,
   };
   const oneWay: Action = {
     title: "Cut one way",
-    command: `demo partition --add --one-way ${from}`,
+    command: proa`demo partition --add --one-way ${from}`,
     effect: `Messages from node ${link.a} to node ${link.b} are dropped; the other direction works.`,
   };
   return [
@@ -108,12 +111,12 @@ export function linkActions(link: LinkView, cluster: ClusterView): readonly Acti
     ...(link.isCut ? [] : [oneWay]),
     {
       title: "Delay 50 ms",
-      command: `demo delay ${name} 50ms`,
+      command: proa`demo delay ${name} 50ms`,
       effect: `Adds 50 ms of latency in each direction. ${impact}.`,
     },
     {
       title: "Drop 20 %",
-      command: `demo drop ${name} 20%`,
+      command: proa`demo drop ${name} 20%`,
       effect: "One message in five is dropped. Retransmissions increase the latency.",
     },
   ];
@@ -122,7 +125,7 @@ export function linkActions(link: LinkView, cluster: ClusterView): readonly Acti
 /** Heals all links and resumes all paused nodes. */
 export const healAll: Action = {
   title: "Heal all",
-  command: "demo heal",
+  command: proa`demo heal`,
   effect: "Restores all links and resumes paused nodes. Killed nodes are not restarted.",
   isRepair: true,
 };

@@ -9,6 +9,7 @@ import { healAll, leaderActions, linkActions, nodeActions, type Action } from ".
 import { demoAccess, latest, displayedTime, selected } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
 import { ErrorNotice } from "./form.tsx";
+import { hintText, proa } from "../../lib/errors.ts";
 
 /** The command of the action that was last hovered or focused. */
 const previewedCommand = signal<string | null>(null);
@@ -102,21 +103,21 @@ function LinkButtons({ node, cluster }: { readonly node: NodeView; readonly clus
 }
 
 function ActionButtons({ actions }: { readonly actions: readonly Action[] }): JSX.Element | null {
-  const shown = actions.find(({ command }) => command === previewedCommand.value) ?? actions[0];
+  const shown = actions.find((action) => wordsOf(action) === previewedCommand.value) ?? actions[0];
   if (shown === undefined) return null;
   const preview = (action: Action) => (): void => {
-    previewedCommand.value = action.command;
+    previewedCommand.value = wordsOf(action);
   };
   return (
     <>
       <div class="row">
         {actions.map((action) => (
           <button
-            key={action.command}
+            key={wordsOf(action)}
             type="button"
             class={action.isRepair === true ? "main" : ""}
             disabled={runningCommand.value !== null}
-            data-command={action.command}
+            data-command={wordsOf(action)}
             onMouseEnter={preview(action)}
             onFocus={preview(action)}
             onClick={() => void runAction(action)}
@@ -126,8 +127,8 @@ function ActionButtons({ actions }: { readonly actions: readonly Action[] }): JS
         ))}
       </div>
       <p class="row small consequence" aria-live="polite">
-        <CommandLine text={`proa ${shown.command}`} />
-        <span>{runningCommand.value === shown.command ? "Running…" : named(shown.effect)}</span>
+        <CommandLine command={shown.command} />
+        <span>{runningCommand.value === wordsOf(shown) ? "Running…" : named(shown.effect)}</span>
       </p>
       <ErrorNotice text={failure.value} />
     </>
@@ -135,9 +136,9 @@ function ActionButtons({ actions }: { readonly actions: readonly Action[] }): JS
 }
 
 async function runAction(action: Action): Promise<void> {
-  runningCommand.value = action.command;
+  runningCommand.value = wordsOf(action);
   failure.value = null;
-  recordUserAction(`proa ${action.command}`);
+  recordUserAction(hintText(action.command));
   const response = await sendAction(action);
   runningCommand.value = null;
   // A node that was asked to kill itself cannot respond, so that is not a failure.
@@ -145,10 +146,15 @@ async function runAction(action: Action): Promise<void> {
   if (!response.ok && !isExpectedDisconnect) failure.value = failureText(response);
 }
 
-function sendAction({ command, avoidNode }: Action): Promise<ApiResponse<unknown>> {
-  const [, to] = /^leader transfer .*--to (\d+)$/.exec(command) ?? [];
-  if (to !== undefined) return call("POST /v1/leader/transfer", { body: { to: Number(to) } });
-  return runDemoCommand(command.replace(/^demo /, ""), urlAvoiding(avoidNode));
+function sendAction({ command, newLeader, avoidNode }: Action): Promise<ApiResponse<unknown>> {
+  if (newLeader !== undefined) return call("POST /v1/leader/transfer", { body: { to: newLeader } });
+  const wordsAfterDemo = command.command.slice(2);
+  return runDemoCommand(wordsAfterDemo.join(" "), urlAvoiding(avoidNode));
+}
+
+/** The words after `proa`, which identify an action. */
+function wordsOf({ command }: Action): string {
+  return command.command.slice(1).join(" ");
 }
 
 /** The URL for an action that affects node `id`: that of another node, if one responds. */
@@ -165,7 +171,7 @@ function AccessNotice(): JSX.Element | null {
   return (
     <p class="row small dim">
       <span>Fault injection needs the demo's secret in the URL. Open the dashboard with</span>
-      <CommandLine text="proa ui" />
+      <CommandLine command={proa`ui`} />
     </p>
   );
 }

@@ -165,7 +165,8 @@ function Diff({ scope, revision }: { readonly scope: Scope; readonly revision: n
           </pre>
           {diff.isShortened && (
             <p class="small dim">
-              This diff is shortened. To see all of it: <CommandLine text={revisionCommand("diff", scope, revision)} />
+              This diff is shortened. To see all of it:{" "}
+              <CommandLine command={revisionCommand("diff", scope, revision)} />
             </p>
           )}
         </>

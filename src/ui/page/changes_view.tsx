@@ -51,7 +51,7 @@ export function ChangesView(): JSX.Element {
           <span class="dim small">newest first</span>
         )}
         <span class="grow" />
-        <CommandLine text={kvCommand("history", scope, authorWords)} />
+        <CommandLine command={kvCommand("history", scope, authorWords)} />
       </div>
       <Filter scope={scope} author={author} />
       {staleness.value !== null && (

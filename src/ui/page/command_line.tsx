@@ -1,23 +1,37 @@
 /** A shell command that a click copies to the clipboard. */
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { base, homeUrl } from "./api.ts";
-import { connectedLine } from "./connected_line.ts";
 import { gatewayFlags, isGateway } from "./gateway.ts";
-import { spaces } from "./spaces.ts";
+import { connectedParts } from "./page_commands.ts";
+import { latest } from "./state.ts";
+import { type Flag, shortClusterId } from "../../lib/connected_command.ts";
+import { type Hint, hintText } from "../../lib/errors.ts";
 
 const copied = signal<string | null>(null);
 
+/** Null until a node has responded. */
+const clusterId = computed(() => {
+  const status = latest.value?.nodes.find(({ id }) => id === latest.value?.asked)?.status;
+  return status ? shortClusterId(status) : null;
+});
+
+/** The text of `hint`, with the flags that select the cluster of this page in each command. */
+export function connectedText(hint: Hint): string {
+  const connection: readonly Flag[] = isGateway ? gatewayFlags.value : [["--endpoints", base.value || homeUrl]];
+  const cluster: readonly Flag[] = clusterId.value === null ? [] : [["--cluster-id", clusterId.value]];
+  return hintText(connectedParts(hint, [...connection, ...cluster]));
+}
+
 /** `runsElsewhere` marks a command for a host of the cluster, which has its own context. */
 export function CommandLine({
-  text: line,
+  command,
   runsElsewhere = false,
 }: {
-  readonly text: string;
+  readonly command: Hint;
   readonly runsElsewhere?: boolean | undefined;
 }): JSX.Element {
-  const flags = isGateway ? gatewayFlags.value : ["--endpoints", base.value || homeUrl];
-  const text = runsElsewhere ? line : connectedLine(line, { flags, hasSpaces: spaces.value.length > 1 });
+  const text = runsElsewhere ? hintText(command) : connectedText(command);
   const copy = async (): Promise<void> => {
     // Browsers allow clipboard access only over HTTPS or on localhost.
     await navigator.clipboard.writeText(text).catch(() => undefined);

@@ -4,13 +4,12 @@ import { useState } from "preact/hooks";
 import { remainingAccessHints } from "../../api/remaining_access.ts";
 import type { Json } from "../../api/types.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
-import { hintText } from "../../lib/errors.ts";
-import { quoteLine } from "../../lib/shell_quote.ts";
+import { proa, type SuggestedCommand } from "../../lib/errors.ts";
 import { featureLevels } from "../../wire/level.ts";
 import { AccessList } from "./access_list.tsx";
 import { certificates, joinTokens, policy, policyStaleness, readCredentials } from "./access_state.ts";
 import * as api from "./api.ts";
-import { CommandLine } from "./command_line.tsx";
+import { CommandLine, connectedText } from "./command_line.tsx";
 import { ErrorNotice, useFormFocus } from "./form.tsx";
 import { view } from "./state.ts";
 import { capitalize, dateTime } from "./texts.ts";
@@ -20,7 +19,7 @@ interface Revocation {
   /** Names the object, as in "the join token 1f3a". */
   readonly subject: string;
   readonly consequence: string;
-  readonly command: readonly string[];
+  readonly command: SuggestedCommand;
   readonly send: () => Promise<api.ApiResponse<unknown>>;
 }
 
@@ -52,7 +51,7 @@ export function CertificatesPanel(): JSX.Element {
   return (
     <AccessList
       title="Certificates"
-      command="proa cert ls"
+      command={proa`cert ls`}
       items={items}
       failure={failureOf(value, failure)}
       columns={["Issued to", "Expires", "State", ""]}
@@ -66,7 +65,7 @@ export function CertificatesPanel(): JSX.Element {
       {revoked &&
         remainingAccessHints(revoked).map((hint, at) => (
           <p key={at} class="warning inset" role="status">
-            {capitalize(hintText(hint))}
+            {capitalize(connectedText(hint))}
           </p>
         ))}
       {revocation && (
@@ -102,7 +101,7 @@ function certificateRevocation(
   return {
     subject: `the certificate ${serial}${name === null ? "" : ` of ${displayName(name)}`}`,
     consequence: `Every node will reject the certificate and close its connections.${node === null ? "" : replacement}${raisesLevel ? rise : ""}`,
-    command: ["proa", "cert", "revoke", serial],
+    command: proa`cert revoke ${serial}`,
     async send() {
       const response = await api.call("POST /v1/certificates/revocations", { body: { serial: `0x${serial}` } });
       if (response.ok) onRevoked(response.value);
@@ -127,7 +126,7 @@ export function JoinTokensPanel(): JSX.Element {
   return (
     <AccessList
       title="Join tokens"
-      command="proa token ls"
+      command={proa`token ls`}
       items={value?.tokens ?? null}
       failure={failureOf(value, failure)}
       columns={["Id", "Expires", "State", ""]}
@@ -149,7 +148,7 @@ function tokenRevocation(id: string): Revocation {
   return {
     subject: `the join token ${id}`,
     consequence: "No host can join with the token any more. Members that have joined with it are not affected.",
-    command: ["proa", "token", "revoke", id],
+    command: proa`token revoke ${id}`,
     send: () => api.call("DELETE /v1/join/tokens/{name}", { name: id }),
   };
 }
@@ -208,7 +207,7 @@ function Confirmation({
         <button type="button" onClick={close}>
           Cancel
         </button>
-        <CommandLine text={quoteLine(command)} />
+        <CommandLine command={command} />
       </div>
       <ErrorNotice text={error} />
     </div>

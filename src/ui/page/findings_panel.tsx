@@ -11,6 +11,7 @@ import * as texts from "./texts.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
 import { sizeText } from "../../lib/size.ts";
 import { displayName } from "./bytes.ts";
+import { proa } from "../../lib/errors.ts";
 
 const classes: Readonly<Record<Severity, string>> = { critical: "error", warning: "warning", advice: "dim" };
 
@@ -27,7 +28,7 @@ export function FindingsPanel(): JSX.Element {
           {isOutdated && "; outdated, because no node responds"}
         </span>
         <span class="grow" />
-        <CommandLine text="proa doctor" />
+        <CommandLine command={proa`doctor`} />
       </div>
       {result !== null && <Findings result={result} />}
     </section>
@@ -50,7 +51,7 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
             <b class={classes[severity]}>{severity}</b>
             <div>
               <p>{named(texts.capitalize(message))}.</p>
-              <CommandLine text={command} runsElsewhere={runsElsewhere} />
+              <CommandLine command={command} runsElsewhere={runsElsewhere} />
             </div>
           </li>
         ))}

@@ -1,5 +1,6 @@
 /** The session with `proa ui`, if that process serves the page. It holds the credentials, and the page only a session. */
 import { signal } from "@preact/signals";
+import type { Flag } from "../../lib/connected_command.ts";
 
 export const isGateway = document.body.hasAttribute("data-gateway");
 
@@ -7,7 +8,7 @@ export const isGateway = document.body.hasAttribute("data-gateway");
 export const gatewayRejection = signal<string | null>(null);
 
 /** The connection flags of `proa ui`, for the commands that the page prints. */
-export const gatewayFlags = signal<readonly string[]>([]);
+export const gatewayFlags = signal<readonly Flag[]>([]);
 
 /** Storage belongs to one port, unlike cookies. All tabs share it, so that a link to a key opens in a new tab. */
 const storageKey = "proa.gateway";
@@ -31,7 +32,7 @@ async function readFlags(): Promise<void> {
   if (!isGateway) return;
   try {
     const response = await fetch("/session", { headers: gatewayHeaders() });
-    if (response.ok) gatewayFlags.value = ((await response.json()) as { readonly flags: readonly string[] }).flags;
+    if (response.ok) gatewayFlags.value = ((await response.json()) as { readonly flags: readonly Flag[] }).flags;
   } catch {
     // The next request shows that `proa ui` has stopped.
   }

@@ -15,6 +15,7 @@ import { SpaceSelector } from "./spaces_panel.tsx";
 import { currentView, latest, disconnectedSince, displayedTime, isDemo, knownServices } from "./state.ts";
 import { clock, integer, plural } from "./texts.ts";
 import { displayName } from "./bytes.ts";
+import { proa } from "../../lib/errors.ts";
 
 const levelIcons: Readonly<Record<Level, string>> = { ok: "✓", warn: "!", bad: "✕" };
 
@@ -87,7 +88,7 @@ export function Header({ cluster, title }: { readonly cluster: ClusterView; read
 /** Advice while no node responds. The page cannot know when an outage began, only when it lost contact. */
 export function OutageHint(): JSX.Element {
   const services = knownServices();
-  const statusCommand = `proa cluster status -e ${services.length === 0 || isProxied ? homeUrl : services.join(",")}`;
+  const statusCommand = proa`cluster status -e ${services.length === 0 || isProxied ? homeUrl : services.join(",")}`;
   const startsDemo = isDemo.value && !isGateway;
   return (
     <>
@@ -95,7 +96,7 @@ export function OutageHint(): JSX.Element {
       {isGateway && "If proa ui has stopped, or the cluster was restored or recovered, run it again. "}
       {location.protocol === "https:" && "If the certificates have changed, reload the page. "}
       {startsDemo ? "Start the nodes with" : "Check the cluster with"}{" "}
-      <CommandLine text={startsDemo ? "proa demo up" : isGateway ? "proa doctor" : statusCommand} />; the page
+      <CommandLine command={startsDemo ? proa`demo up` : isGateway ? proa`doctor` : statusCommand} />; the page
       reconnects automatically.
     </>
   );

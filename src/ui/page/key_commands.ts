@@ -1,36 +1,40 @@
-/** The `proa kv` commands that correspond to the views Keys and Changes, quoted so that they can be pasted. Pure. */
+/** The `proa kv` commands that correspond to the views Keys and Changes. Pure. */
 import { percentEncode, utf8Text, isTypableKey } from "../../lib/key_text.ts";
-import { quoteLine, operandWords, optionWords } from "../../lib/shell_quote.ts";
+import { operandWords, optionWords } from "../../lib/shell_quote.ts";
 import { type Bytes, toUint8Array } from "./bytes.ts";
 import type { Scope } from "./change_feed.ts";
 import { defaultSpace } from "./place.ts";
+import { proa, type SuggestedCommand } from "../../lib/errors.ts";
 
 /** The command that shows or undoes what one revision has changed in `scope`. */
-export function revisionCommand(subcommand: "diff" | "revert", scope: Scope, revision: number): string {
+export function revisionCommand(subcommand: "diff" | "revert", scope: Scope, revision: number): SuggestedCommand {
   return kvCommand(subcommand, scope, ["--rev", String(revision - 1), "--until", String(revision)]);
 }
 
-export function kvCommand(subcommand: string, { space, key, prefix }: Scope, options: readonly string[]): string {
+export function kvCommand(
+  subcommand: string,
+  { space, key, prefix }: Scope,
+  options: readonly string[],
+): SuggestedCommand {
   const {
     texts: [typed = ""],
     flags,
   } = argumentsFor([key ?? prefix], space);
-  const start = ["proa", "kv", subcommand];
-  if (key === null) return quoteLine([...start, ...optionWords("prefix", typed), ...options, ...flags]);
-  return quoteLine([...start, ...operandWords([typed], [...options, ...flags])]);
+  if (key === null) return proa`kv ${subcommand} ${optionWords("prefix", typed)} ${options} ${flags}`;
+  return proa`kv ${subcommand} ${operandWords([typed], [...options, ...flags])}`;
 }
 
 /** The command that lists the results of a search. */
 export function searchCommand(
   space: string,
   query: { readonly text: Bytes; readonly prefix: Bytes; readonly at: string | null },
-): string {
+): SuggestedCommand {
   const {
     texts: [prefix = "", text = ""],
     flags,
   } = argumentsFor([query.prefix, query.text], space);
   const options = [...optionWords("search", text), ...(query.at === null ? [] : optionWords("at", query.at)), ...flags];
-  return quoteLine(["proa", "kv", "ls", ...operandWords(prefix === "" ? [] : [prefix], options)]);
+  return proa`kv ls ${operandWords(prefix === "" ? [] : [prefix], options)}`;
 }
 
 /** The texts of `keys` in one encoding, and the flags that select that encoding and the space. */

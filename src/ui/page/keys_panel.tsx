@@ -17,7 +17,8 @@ import { SearchStatus } from "./search_status.tsx";
 import { PastNotice, TimeField } from "./time_field.tsx";
 import { latest, staleness, view } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
-import { duration, integer, plural, spaceFlag } from "./texts.ts";
+import { duration, integer, plural } from "./texts.ts";
+import { proa } from "../../lib/errors.ts";
 
 const rowHeight = 28;
 /** The number of extra rows rendered above and below the visible ones. */
@@ -88,7 +89,7 @@ export function KeysPanel(): JSX.Element {
           <p>The store is empty. Put the first key:</p>
           <KeyForm />
           <p class="dim small">
-            or in a shell <CommandLine text={`proa kv put${spaceFlag(space.value)} greeting hello`} />
+            or in a shell <CommandLine command={proa`kv put greeting hello --space ${space.value}`} />
           </p>
         </div>
       ) : (

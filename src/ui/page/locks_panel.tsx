@@ -16,6 +16,7 @@ import { permissions, readableKeys, resetKeys } from "./key_state.ts";
 import { space } from "./location.ts";
 import { isBusy, isHidden, latest, staleness } from "./state.ts";
 import * as texts from "./texts.ts";
+import { proa } from "../../lib/errors.ts";
 
 interface Listing {
   readonly space: string;
@@ -46,7 +47,7 @@ export function LocksPanel(): JSX.Element {
           {current !== null && `${count}${permissions.value === null ? "" : " that you may read"}`}
         </span>
         <span class="grow" />
-        <CommandLine text={`proa locks${texts.spaceFlag(space.value)}`} />
+        <CommandLine command={proa`locks --space ${space.value}`} />
       </div>
       {staleness.value !== null && <p class="small warning inset">Locks may be stale: {named(staleness.value)}.</p>}
       {staleness.value === null && failure.value !== null && <p class="small error inset">{failure.value}</p>}

@@ -13,11 +13,12 @@ import { session } from "./session.ts";
 import { knownServices } from "./state.ts";
 import { duration, list, moment } from "./texts.ts";
 import { ErrorNotice, fieldOf, submitTo, useFormFocus } from "./form.tsx";
-import { rotationLine } from "../../lib/rotation_advice.ts";
+import { rotationCommand } from "../../lib/rotation_advice.ts";
+import { hintText, proa, type SuggestedCommand } from "../../lib/errors.ts";
 
 interface Plan {
   readonly change: Json<"memberChange">;
-  readonly command: string;
+  readonly command: SuggestedCommand;
   /** The planned membership, or why the change is not possible. */
   readonly outcome: api.ApiResponse<Json<"memberChangeResult">>;
 }
@@ -26,7 +27,7 @@ const plan = signal<Plan | null>(null);
 const isBusy = signal(false);
 const isAdding = signal(false);
 /** What the operator must do after the last change. */
-const nextStep = signal<{ readonly text: string; readonly command: string } | null>(null);
+const nextStep = signal<{ readonly text: string; readonly command: SuggestedCommand } | null>(null);
 const joinToken = signal<api.ApiResponse<Json<"newJoinToken">> | null>(null);
 const joinTokenTtlMs = 3_600_000;
 
@@ -62,7 +63,7 @@ export function MemberActions({ node: { id, isVoter } }: { readonly node: NodeVi
           class="chip"
           aria-label={`Promote ${hostOf(id)}`}
           disabled={isBusy.value}
-          onClick={() => void previewChange({ promote: id }, `promote ${id}`)}
+          onClick={() => void previewChange({ promote: id }, proa`cluster promote ${id}`)}
         >
           Promote
         </button>
@@ -72,7 +73,7 @@ export function MemberActions({ node: { id, isVoter } }: { readonly node: NodeVi
         class="chip"
         aria-label={`Remove ${hostOf(id)}`}
         disabled={isBusy.value}
-        onClick={() => void previewChange({ remove: id }, `remove ${id}`)}
+        onClick={() => void previewChange({ remove: id }, proa`cluster remove ${id}`)}
       >
         Remove
       </button>
@@ -95,11 +96,11 @@ export function MemberChange({ cluster }: { readonly cluster: ClusterView }): JS
         ) : (
           <AddForm taken={taken} />
         ))}
-      {plan.value !== null && <PlanNotice key={plan.value.command} plan={plan.value} />}
+      {plan.value !== null && <PlanNotice key={hintText(plan.value.command)} plan={plan.value} />}
       {nextStep.value !== null && (
         <p class="row small inset">
           <span>{nextStep.value.text}</span>
-          <CommandLine text={nextStep.value.command} />
+          <CommandLine command={nextStep.value.command} />
         </p>
       )}
     </>
@@ -148,14 +149,14 @@ function JoinCommand(props: { readonly cluster: ClusterView; readonly joinToken:
     <div ref={ref} tabIndex={-1} class="plan">
       <p>Run this command on the new host. The node joins as a learner, and votes once it has caught up.</p>
       <CommandLine
-        text={`PROA_JOIN_TOKEN=${token} proa node start --join ${quoteWord(endpoint.replace(/:5001$/, ""))}`}
+        command={`PROA_JOIN_TOKEN=${token} proa node start --join ${quoteWord(endpoint.replace(/:5001$/, ""))}`}
       />
       <p class="row small dim">
         <span>
           Until {moment(Date.parse(expiresAt ?? ""))}, any host with this token can join and gain full access. Revoke
           the token earlier with
         </span>
-        <CommandLine text={`proa token revoke ${id}`} />
+        <CommandLine command={proa`token revoke ${id}`} />
       </p>
     </div>
   );
@@ -163,10 +164,10 @@ function JoinCommand(props: { readonly cluster: ClusterView; readonly joinToken:
 
 const send = (body: Json<"memberChange">) => api.call("POST /v1/members", { body }, { timeoutMs: 10_000, reads: 1 });
 
-async function previewChange(change: Json<"memberChange">, words: string): Promise<void> {
+async function previewChange(change: Json<"memberChange">, command: SuggestedCommand): Promise<void> {
   isBusy.value = true;
   nextStep.value = null;
-  plan.value = { change, command: `proa cluster ${words}`, outcome: await send({ ...change, plan: true }) };
+  plan.value = { change, command, outcome: await send({ ...change, plan: true }) };
   isBusy.value = false;
 }
 
@@ -182,12 +183,12 @@ async function applyChange({ change }: Plan): Promise<void> {
   isAdding.value = false;
   if ("add" in change) {
     const { id } = change.add;
-    const command = `proa node start --id ${id} --join ${knownServices()[0] ?? location.host} --data ./n${id}`;
+    const command = proa`node start --id ${id} --join ${knownServices()[0] ?? location.host} --data ${`./n${id}`}`;
     nextStep.value = { text: "The node was added as a learner. Start it on its host, then promote it:", command };
   } else if (outcome.value.needs_ca_rotation === true) {
     const text =
       "The removed host still has the key of the cluster's CA. Erase its disk, or replace the CA, and renew the contexts of all clients during the overlap:";
-    nextStep.value = { text, command: rotationLine() };
+    nextStep.value = { text, command: rotationCommand() };
   }
 }
 
@@ -203,7 +204,7 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
         </p>
       )}
       <p class="row small">
-        <CommandLine text={command} />
+        <CommandLine command={command} />
         {outcome.ok ? <span>{effectText(outcome.value)}</span> : <span class="error">{api.failureText(outcome)}</span>}
       </p>
       <div class="row">
@@ -252,7 +253,7 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
     const field = (name: string): string => fieldOf(form, name).trim();
     const [id, replicate, service] = [Number(field("id")), field("replicate"), field("service")];
     const add = { id, replicate, service: service === "" ? defaultClientAddress(replicate) : service };
-    void previewChange({ add }, `add ${id} ${quoteWord(replicate)} --learner`);
+    void previewChange({ add }, proa`cluster add ${id} ${replicate} --learner`);
   };
   return (
     <form ref={ref} class="form inset" onSubmit={submitTo(send)}>

@@ -1,7 +1,7 @@
 /** The lists of users and of roles. */
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { quoteLine, operandWords } from "../../lib/shell_quote.ts";
+import { operandWords } from "../../lib/shell_quote.ts";
 import { AccessList } from "./access_list.tsx";
 import { policy, type Viewer } from "./access_state.ts";
 import { displayText, displayName } from "./bytes.ts";
@@ -10,6 +10,7 @@ import { useExcerpt } from "./long_list.tsx";
 import { PermissionText } from "./permission_text.tsx";
 import { dataFirst, extentOf, type Role, rootRole, type User } from "./permissions.ts";
 import { integer } from "./texts.ts";
+import { proa, type SuggestedCommand } from "../../lib/errors.ts";
 
 const rolesShown = 8;
 const permissionsShown = 4;
@@ -19,7 +20,7 @@ export function UsersPanel({ viewer }: { readonly viewer: Viewer }): JSX.Element
   return (
     <AccessList
       title={viewer.isRoot ? "Users" : "Your user"}
-      command={viewer.isRoot ? "proa user ls" : showCommand("user", viewer.user ?? "")}
+      command={viewer.isRoot ? proa`user ls` : showCommand("user", viewer.user ?? "")}
       items={value?.users ?? null}
       failure={failure}
       columns={["User", "Roles", "Password"]}
@@ -55,7 +56,7 @@ export function RolesPanel({ viewer }: { readonly viewer: Viewer }): JSX.Element
   return (
     <AccessList
       title={viewer.isRoot ? "Roles" : "Your roles"}
-      command={viewer.isRoot ? "proa role ls" : showCommand("role", value?.roles[0]?.name ?? "ROLE")}
+      command={viewer.isRoot ? proa`role ls` : showCommand("role", value?.roles[0]?.name ?? "ROLE")}
       items={value?.roles ?? null}
       failure={failure}
       columns={["Role", "Permissions", ...(viewer.isRoot ? ["Users"] : [])]}
@@ -98,6 +99,6 @@ function RoleRow({ role, userCount }: { readonly role: Role; readonly userCount:
   );
 }
 
-function showCommand(kind: "user" | "role", name: string): string {
-  return quoteLine(["proa", kind, "show", ...operandWords([name])]);
+function showCommand(kind: "user" | "role", name: string): SuggestedCommand {
+  return proa`${kind} show ${operandWords([name])}`;
 }

@@ -59,7 +59,7 @@ export function RevertPanel({ revert }: { readonly revert: Revert }): JSX.Elemen
             {hasEnded ? "Close" : "Cancel"}
           </button>
         )}
-        <CommandLine text={revisionCommand("revert", scope, revision)} />
+        <CommandLine command={revisionCommand("revert", scope, revision)} />
       </div>
     </div>
   );

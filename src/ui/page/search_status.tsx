@@ -32,7 +32,7 @@ export function SearchStatus(): JSX.Element {
         </button>
       )}
       <span class="grow" />
-      <CommandLine text={searchCommand(space.value, query)} />
+      <CommandLine command={searchCommand(space.value, query)} />
     </div>
   );
 }

@@ -8,6 +8,7 @@ import { gatewayRejection } from "./gateway.ts";
 import { setSession } from "./session.ts";
 import { rejectionCode } from "./state.ts";
 import { ErrorNotice, fieldOf, submitTo, useFormFocus } from "./form.tsx";
+import { proa } from "../../lib/errors.ts";
 
 const signInError = signal<string | null>(null);
 const isBusy = signal(false);
@@ -31,9 +32,9 @@ function CertificateSteps({ reason }: { readonly reason: string }): JSX.Element 
       <h1>Sign in with a client certificate</h1>
       <p class="dim">{reason}.</p>
       <p>Run this command at a terminal. It opens the dashboard with the certificate of the current context:</p>
-      <CommandLine text="proa ui" />
+      <CommandLine command={proa`ui`} />
       <p class="small dim">Or convert a certificate, import proa.p12 into the browser, and restart the browser:</p>
-      <CommandLine text="openssl pkcs12 -export -in NAME.crt -inkey NAME.key -out proa.p12" />
+      <CommandLine command="openssl pkcs12 -export -in NAME.crt -inkey NAME.key -out proa.p12" />
     </div>
   );
 }
@@ -56,7 +57,7 @@ export function Rejection({ reason }: { readonly reason: string }): JSX.Element 
         <p role="alert">{reason}.</p>
       </div>
       <div role="main" class="row dim">
-        This page continues when its access is restored. To start again, run <CommandLine text="proa ui" />
+        This page continues when its access is restored. To start again, run <CommandLine command={proa`ui`} />
         <span class="grow" />
         <button type="button" onClick={() => (gatewayRejection.value = null)}>
           Retry
@@ -95,7 +96,7 @@ function PasswordForm(): JSX.Element {
         Sign in
       </button>
       <p class="small dim row">
-        To sign in through a context instead, run <CommandLine text="proa ui" />
+        To sign in through a context instead, run <CommandLine command={proa`ui`} />
       </p>
     </form>
   );

@@ -4,6 +4,7 @@ import type { ClusterView } from "./cluster_view.ts";
 import { CommandLine } from "./command_line.tsx";
 import { hostOf } from "./hosts.ts";
 import { Badge } from "./node_table.tsx";
+import { proa } from "../../lib/errors.ts";
 
 export function SpaceMembers({
   cluster: { space, nodes, quorum, voters },
@@ -29,7 +30,7 @@ export function SpaceMembers({
       </ul>
       <p class="row small inset">
         <span>Change the voters with</span>
-        <CommandLine text={`proa space set ${space} --voters ${voters.join()}`} />
+        <CommandLine command={proa`space set ${space} --voters ${voters.join()}`} />
       </p>
     </section>
   );

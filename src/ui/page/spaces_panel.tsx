@@ -10,6 +10,7 @@ import { spaces, withoutStatus } from "./spaces.ts";
 import { disconnectedSince, spaceError, view } from "./state.ts";
 import { integer, plural } from "./texts.ts";
 import { sizeText } from "../../lib/size.ts";
+import { proa } from "../../lib/errors.ts";
 
 /** The maximum number of rows in the table. */
 const shownMax = 100;
@@ -129,7 +130,7 @@ export function MissingSpace(): JSX.Element {
         <SpaceSelector />
       </p>
       <p class="row small">
-        <span>List the spaces with</span> <CommandLine text="proa space ls" />
+        <span>List the spaces with</span> <CommandLine command={proa`space ls`} />
       </p>
     </div>
   );

@@ -45,11 +45,6 @@ export function plural(value: number, word: string): string {
   return `${integer(value)} ${word}${value === 1 ? "" : "s"}`;
 }
 
-/** ` --space NAME` for a command; empty for the space `default`. */
-export function spaceFlag(name: string): string {
-  return name === "default" ? "" : ` --space ${name}`;
-}
-
 /** `2026-12-27 14:03:04`, in the time zone of the browser. A time that occurs twice in that zone has its offset. */
 export function dateTime(at: number): string {
   const clockMs = at + runtimeZone(at);

@@ -14,6 +14,7 @@ import { run } from "../../helpers/run.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { leftOut, missing } from "../../helpers/tools.ts";
 import { checkGenerated, generatedTimeoutMs } from "./check_generated.ts";
+import { hintText } from "../../../src/lib/errors.ts";
 
 const shells = [["sh"], ["bash"], ["zsh", "-f"], ["fish", "--no-config"], ["ksh"], ["busybox", "sh"]];
 const reason = missing([...shells.map(([program]) => program), "script"]);
@@ -98,7 +99,7 @@ shellTest("the printed commands for a key of any bytes act on that key, in its s
       await paste(await kv("incr", "--", `${typed}/a`));
       expect(await stored()).toBe("0bc");
       const scope = { space: "team", key: null, prefix: stem.toString("latin1") };
-      await paste(`${revisionCommand("revert", scope, await client.revision())} --endpoints ${endpoint}`);
+      await paste(`${hintText(revisionCommand("revert", scope, await client.revision()))} --endpoints ${endpoint}`);
       expect(await stored()).toBe("abc");
       await paste(await kv("put", "--ttl=1h", "--", `${typed}/b`, "@missing"), "x");
       expect([await stored(), (await client.get(all[1]))?.lease > 0]).toEqual(["axc", true]);

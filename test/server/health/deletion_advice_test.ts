@@ -23,7 +23,7 @@ function findingsOf(alarms: readonly object[], more: object = {}, file_systems?:
 /** The doctor's line and the hint of a rejected write. */
 function adviceOn(alarm): readonly string[] {
   const [{ message, command }] = findingsOf([alarm]);
-  return [`${message} → ${command}`, hintText(capacityError(alarm).hint)];
+  return [`${message} → ${hintText(command)}`, hintText(capacityError(alarm).hint)];
 }
 
 const destructive = /delete keys|kv del|cluster compact/;
@@ -68,11 +68,11 @@ test("the doctor suggests no deletion while another alarm would still block the 
 
 test("the doctor asks for the space if the keys may be in another one", () => {
   const [finding] = findingsOf([{ ...disk, deletion_suffices: true }], { spaces: [{ name: "big", bytes: 1e9 }] });
-  expect(finding.command).toBe("proa kv del --space SPACE --prefix PREFIX");
+  expect(hintText(finding.command)).toBe("proa kv del --space SPACE --prefix PREFIX");
 });
 
 test("the doctor counts files on the file system that lacks inodes", () => {
   const full = { ...roomy, path: "n1/segments", inodes: { available: 5, size: 1000 } };
   const [finding] = findingsOf([{ ...disk, deletion_suffices: false }], {}, [{ ...roomy, path: "n1" }, full]);
-  expect(finding.command).toMatch(/^du -xh --inodes .*n1\/segments\//);
+  expect(hintText(finding.command)).toMatch(/^du -xh --inodes .*n1\/segments\//);
 });

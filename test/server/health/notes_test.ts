@@ -7,12 +7,15 @@ import { healthNotes } from "../../../src/server/health/notes.ts";
 import { serverOf } from "../../../src/sim/world/incarnation.ts";
 import { inVirtualTime, type Scene } from "../../cluster/virtual_cluster.ts";
 import { until } from "../../helpers/until.ts";
+import { hintText, proa } from "../../../src/lib/errors.ts";
 
 async function examine({ cluster }: Scene) {
   const running = cluster.nodes.filter(({ isUp }) => isUp);
   const reports = await Promise.all(running.map(async ({ url }) => (await fetch(`${url}/api/status`)).json()));
   const assessment = { ...assessHealth({ reports, silent: [] }), reports };
-  const advice = inactiveSettingFindings(assessment).map(({ severity, command }) => `${severity}: ${command}`);
+  const advice = inactiveSettingFindings(assessment).map(
+    ({ severity, command }) => `${severity}: ${hintText(command)}`,
+  );
   return { ...assessment.view, advice };
 }
 
@@ -95,7 +98,7 @@ test("the spaces that list a replaced voter are noted until their voters are cha
     await untilNotes(scene, spare, `${unmoved} the spaces pair and solo, whose voters you must change`);
     const reports = [leader.node.health.notes()];
     expect(spaceFindings({ spaces: [], view: clusterView({ reports: [], silent: [] }), reports })).toMatchObject([
-      { severity: "advice", message: expect.stringContaining(unmoved), command: "proa space set pair --voters IDS" },
+      { severity: "advice", message: expect.stringContaining(unmoved), command: proa`space set pair --voters IDS` },
     ]);
     await client.admin.changeSpace("pair", { voters: [leader.id, 4] });
     await untilNotes(scene, spare, `${unmoved} the space solo, whose voters you must change`);

@@ -4,8 +4,9 @@ import { ServerResponse } from "../../../net/http/response.ts";
 import type { Warn } from "../../../lib/duration.ts";
 import type { ServerRequest } from "../../../net/http/types.ts";
 import type { ServedGroup } from "../../../service/group.ts";
+import { recordedLineage } from "../../../service/cluster/lineage.ts";
 import type { Router } from "../../../service/routing/router.ts";
-import { clusterHeader } from "../../../client/cluster_choice.ts";
+import { clusterHeader, lineageHeader } from "../../../client/cluster_choice.ts";
 import { statusOf } from "../../../api/http.ts";
 import { bodyOfParts, jsonParts } from "../../../service/json_parts.ts";
 import { pieceSizesOf } from "../../../service/limits.ts";
@@ -22,7 +23,9 @@ export const chunkedHeaders: ResponseHeaders = { "transfer-encoding": "chunked" 
 
 /** The node's view of a space, which every response carries. */
 export function viewHeaders({ node, group, router }: Responder): ResponseHeaders {
-  const name = { "x-proa-node": String(node.id), [clusterHeader]: node.clusterId };
+  const name: Record<string, string> = { "x-proa-node": String(node.id), [clusterHeader]: node.clusterId };
+  const lineage = recordedLineage(node.records);
+  if (lineage !== null) name[lineageHeader] = lineage;
   const view = node.hosts(group) ? node.view(group) : router?.viewOf(group);
   if (view === undefined) return name;
   const { term, leader, revision, appliedIndex } = view;

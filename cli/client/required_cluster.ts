@@ -1,0 +1,115 @@
+/**
+ * Implements `--cluster-id`: finds the connection to that cluster, and rejects every other cluster. No request of this
+ * file carries a password or a token.
+ */
+import type { Context, Environment, Globals } from "../context.ts";
+import { type GlobalInput, resolveGlobals } from "../parser/global_options.ts";
+import { clientOf } from "./client.ts";
+import { globalsInContext } from "./contexts.ts";
+import { endpointsOf } from "./endpoints.ts";
+import { securityOf } from "./security.ts";
+import { requestOf } from "../../src/api/build_request.ts";
+import { clusterReportIn } from "../../src/client/cluster_choice.ts";
+import { connectionVariable, readContexts } from "../../src/client/contexts.ts";
+import { probe } from "../../src/client/http/exchange.ts";
+import { namesCluster, shortClusterId } from "../../src/lib/connected_command.ts";
+import { nullIfFailed, proa, ProaError, unlessFailed } from "../../src/lib/errors.ts";
+import { quoteLine } from "../../src/lib/shell_quote.ts";
+
+/** The variables from which a command takes its connection, and a note for the user if they are not the shell's. */
+export interface Selection {
+  readonly env: Environment;
+  readonly note: string | null;
+}
+
+/** These variables describe one connection together, so they are used or ignored together. */
+const connectionVariables = [
+  connectionVariable,
+  "PROA_CONTEXT",
+  "PROA_ENDPOINTS",
+  "PROA_CA",
+  "PROA_CERT",
+  "PROA_CERT_KEY",
+  "PROA_USER",
+  "PROA_PASSWORD",
+  "PROA_TOKEN",
+];
+
+/** How long a connection may take to identify its cluster before another connection is preferred. Milliseconds. */
+const probeTimeoutMs = 2000;
+
+/**
+ * The variables of a shell belong to the cluster that the shell selects without flags. If that is not the required
+ * cluster, the command uses only its flags, or else the saved context of the required cluster. Throws USAGE if several
+ * contexts fit.
+ */
+export async function selectConnection(clusterId: string, flags: GlobalInput, env: Environment): Promise<Selection> {
+  const unchanged = { env, note: null };
+  const setVariables = connectionVariables.filter((name) => env[name] !== undefined);
+  const bare = Object.fromEntries(Object.entries(env).filter(([name]) => !setVariables.includes(name)));
+  const leadsToCluster = (variables: Environment): Promise<boolean> => identifiesAs(clusterId, flags, variables);
+  if (flags.endpoints !== undefined || flags.context !== undefined) {
+    const selectsNoCluster = globalsOfShell(flags, env)?.endpoints === null;
+    if (setVariables.length === 0 || selectsNoCluster || (await leadsToCluster(env))) return unchanged;
+    const note = `proa: ignoring ${setVariables.join(", ")}, because this shell does not lead to the cluster ${clusterId}`;
+    return { env: bare, note };
+  }
+  const saved = [...(unlessFailed(() => readContexts(env))?.contexts ?? [])];
+  if (saved.length === 0 || (await leadsToCluster(env))) return unchanged;
+  const results = await Promise.all(saved.map(([name]) => leadsToCluster({ ...bare, PROA_CONTEXT: name })));
+  const ofCluster = saved.filter((_, at) => results[at]);
+  const ofSpace = ofCluster.filter(([, { space = "default" }]) => space === (flags.space ?? "default"));
+  const names = (ofSpace.length > 0 ? ofSpace : ofCluster).map(([name]) => name);
+  const [name] = names;
+  if (name === undefined) return unchanged;
+  if (names.length > 1) {
+    throw new ProaError("USAGE", `Cannot choose a context: several lead to the cluster ${clusterId}`, {
+      hint: `add one of ${names.map((each) => quoteLine(["--context", each])).join(", ")}`,
+    });
+  }
+  const note = `proa: using the context ${name}, which leads to the cluster ${clusterId}`;
+  return { env: { ...bare, PROA_CONTEXT: name }, note };
+}
+
+/** Throws DATA_FOREIGN unless the endpoints of the command lead to the cluster. All later requests go to that cluster. */
+export async function requireCluster(clusterId: string, context: Context): Promise<void> {
+  const client = clientOf({ ...context, authentication: { ...context.authentication, authorization: null } });
+  const { endpoint, headers } = await client.read({
+    ...requestOf("GET /livez", {}),
+    operationName: "identify the cluster",
+  });
+  const found = clusterReportIn(headers);
+  if (found !== null && namesCluster(clusterId, found)) return;
+  const actual = found === null ? "does not identify its cluster" : `belongs to the cluster ${shortClusterId(found)}`;
+  throw new ProaError("DATA_FOREIGN", `The command is for the cluster ${clusterId}, but ${endpoint} ${actual}`, {
+    reason: "other_cluster",
+    hint: [
+      "nothing was changed; select the cluster with --context or --endpoints. A restore gets a new id. To list the contexts: ",
+      proa`context ls`,
+    ],
+  });
+}
+
+/** Whether an endpoint that `env` selects responds as a node of the cluster. */
+async function identifiesAs(clusterId: string, flags: GlobalInput, env: Environment): Promise<boolean> {
+  const globals = globalsOfShell(flags, env);
+  if (globals === null) return false;
+  const security = await securityOf({ globals, env });
+  const probes = endpointsOf({ globals, env }).map(async (endpoint) => {
+    const response = await probe(endpoint, "GET /livez", probeTimeoutMs, { security }).catch(nullIfFailed);
+    const found = response === null ? null : clusterReportIn(response.headers);
+    return found !== null && namesCluster(clusterId, found);
+  });
+  // The first match decides, so that a node that hangs does not delay the command.
+  return new Promise((resolve, reject) => {
+    const reported = probes.map(async (isMatch) => {
+      if (await isMatch) resolve(true);
+    });
+    Promise.all(reported).then(() => resolve(false), reject);
+  });
+}
+
+/** The options without `--endpoints` and `--context`; null if the variables or the contexts are unusable. */
+function globalsOfShell(flags: GlobalInput, env: Environment): Globals | null {
+  return unlessFailed(() => globalsInContext(resolveGlobals({ ...flags, endpoints: undefined }, env), env, undefined));
+}

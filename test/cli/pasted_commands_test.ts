@@ -1,0 +1,125 @@
+/** A printed command acts on the cluster and the space that printed it, or fails, in whatever shell it is pasted. */
+import { expect, test } from "bun:test";
+import { ServerResponse } from "../../src/net/http/response.ts";
+import { type SingleNodeOptions, withSingleNode } from "../cluster/single_node.ts";
+import { serve } from "../helpers/runtime.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { commandsWith } from "./in_process.ts";
+
+const otherId = { clusterId: "f".repeat(32) };
+
+/** Two clusters with equal revisions. `proa` runs in one shell, and `printer` in a shell with other contexts. */
+function withTwoClusters(options: SingleNodeOptions, body: (scene) => Promise<void>): Promise<void> {
+  return inTempDirectory((home) =>
+    withSingleNode((own) =>
+      withSingleNode(options, async (other) => {
+        const shellOf = (name: string) => commandsWith({ env: { HOME: `${home}/${name}`, PROA_TIMEOUT: "30s" } });
+        const [proa, printer] = [shellOf("paster"), shellOf("printer")];
+        const targets = [own, other].flatMap(({ endpoint }) =>
+          ["default", "prod"].map((space) => `-e ${endpoint} --space ${space}`),
+        );
+        for (const { endpoint } of [own, other]) await printer(`proa space create prod -e ${endpoint}`);
+        for (const target of targets) await printer(`proa kv put app/v 1 ${target}`);
+        for (const target of targets.slice(1)) await printer(`proa kv put app/v 2 ${target}`);
+        const undoOf = async (line: string): Promise<string> =>
+          JSON.parse(await printer(line.replace("APPLY", "kv apply - --prefix app/ --json"), "v: 2\n")).undo;
+        const values = async (): Promise<string> => {
+          const texts = await Promise.all(targets.map((target) => printer(`proa kv get app/v ${target}`)));
+          return texts.map((text) => text.trim()).join(" ");
+        };
+        await body({ own, other, proa, printer, undoOf, values });
+      }),
+    ),
+  );
+}
+
+function connectionOf(endpoint: string, fields: object = {}): string {
+  return `PROA_CONNECTION='${JSON.stringify({ format: "proa-connection", version: 1, endpoints: [endpoint], ...fields })}'`;
+}
+
+const waysToChoose = {
+  PROA_ENDPOINTS: (endpoint: string) => `PROA_ENDPOINTS=${endpoint} proa APPLY`,
+  PROA_CONNECTION: (endpoint: string) => `${connectionOf(endpoint)} proa APPLY`,
+  "the current context": () => "proa APPLY",
+};
+
+for (const [way, lineFor] of Object.entries(waysToChoose))
+  test(`an undo that was printed under ${way} changes no other cluster and no other space`, () =>
+    withTwoClusters(otherId, async ({ own, other, proa, printer, undoOf, values }) => {
+      await printer(`proa context add main --use -e ${own.endpoint}`);
+      const undo = await undoOf(lineFor(own.endpoint));
+      await proa(`proa context add main --use -e ${other.endpoint}`);
+      for (const variable of ["", `PROA_ENDPOINTS=${other.endpoint}`, connectionOf(other.endpoint)])
+        expect(await proa(`${variable} ${undo}`)).toMatch(/is for the cluster 012345-\w+, but .*exit 9$/s);
+      expect(await values()).toBe("2 2 2 2");
+      expect(await proa(`${connectionOf(own.endpoint, { space: "prod" })} ${undo}`)).toStartWith("restored 1 key");
+      expect(await values()).toBe("1 2 2 2");
+    }));
+
+test("clusters that derive the same id from their addresses are told apart", () =>
+  withTwoClusters({ directoryNumber: 2 }, async ({ own, other, proa, printer, undoOf, values }) => {
+    const undo = await undoOf(`PROA_ENDPOINTS=${own.endpoint} proa APPLY`);
+    const history = await printer(`PROA_ENDPOINTS=${own.endpoint} proa kv history --prefix app/ --limit 1 --json`);
+    expect(JSON.parse(history).revisions[0].undo).toBe(undo);
+    expect(await proa(`PROA_ENDPOINTS=${other.endpoint} ${undo}`)).toEndWith("exit 9");
+    expect(await values()).toBe("2 2 2 2");
+  }));
+
+test("a pasted command uses the one saved context of its cluster", () =>
+  withTwoClusters(otherId, async ({ own, other, proa, undoOf, values }) => {
+    const undo = await undoOf(`${connectionOf(own.endpoint)} proa APPLY`);
+    await proa(`proa context add other --use -e ${other.endpoint}`);
+    for (const name of ["a", "b"]) await proa(`proa context add ${name} -e ${own.endpoint}`);
+    expect(await proa(undo)).toEndWith("hint: add one of --context a, --context b\nexit 2");
+    await proa("proa context rm b");
+    await proa(`proa context add prod -e ${own.endpoint} --space prod`);
+    expect(await proa(`PROA_SPACE=prod ${undo}`)).toContain("using the context a,");
+    expect(await values()).toBe("1 2 2 2");
+  }));
+
+test("a hint that only reads names a cluster and a space that were chosen", () =>
+  withTwoClusters(otherId, async ({ own, other, proa, printer }) => {
+    await printer(`proa kv put app/own 1 -e ${own.endpoint} --space prod`);
+    const failure = await printer(`${connectionOf(own.endpoint, { space: "prod" })} proa kv get app/none --json`);
+    const list = JSON.parse(failure.replace(/exit 5$/, "")).error.hint.replace("list the keys: ", "");
+    expect(await proa(`PROA_ENDPOINTS=${own.endpoint} ${list}`)).toBe("app/own\napp/v\n");
+    expect(await proa(`PROA_ENDPOINTS=${other.endpoint} ${list}`)).toEndWith("exit 9");
+  }));
+
+test("the endpoints of a pasted command do not receive the credentials of another cluster", () =>
+  withSingleNode(otherId, async (other) => {
+    const received = new Set<string | null>();
+    const headers = { "x-proa-node": "1", "x-proa-cluster": "a".repeat(32) };
+    const server = await serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      fetch(request) {
+        received.add(request.headers.get("authorization"));
+        return Promise.resolve(new ServerResponse("{}", { headers }));
+      },
+    });
+    try {
+      const proa = commandsWith({ env: { PROA_TIMEOUT: "30s" } });
+      const endpoint = `127.0.0.1:${server.port}`;
+      const line = `proa lease revoke 1 --endpoints ${endpoint} --cluster-id`;
+      await proa(`PROA_ENDPOINTS=${other.endpoint} PROA_TOKEN=secret ${line} aaaaaa`);
+      await proa(`${connectionOf(other.endpoint, { user: "ada", password: "secret" })} ${line} aaaaaa`);
+      expect(await proa(`PROA_TOKEN=secret ${line} bbbbbb`)).toEndWith("exit 9");
+      expect([...received]).toEqual([null]);
+      await proa(`PROA_ENDPOINTS=${endpoint} PROA_TOKEN=own ${line} aaaaaa`);
+      expect([...received]).toEqual([null, "Bearer own"]);
+    } finally {
+      await server.stop();
+    }
+  }));
+
+test("the doctor's fixes name the cluster, also in JSON", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
+    const fix = /proa cluster set backup_to=DIRECTORY --space default --cluster-id 012345-\w{6}/;
+    for (const line of ["proa doctor", "proa doctor --json"]) expect(await proa(line)).toMatch(fix);
+  }));
+
+test("a command that connects to no cluster rejects --cluster-id", async () => {
+  expect(await commandsWith({})("proa version --cluster-id aaaaaa")).toMatch(/connects to no cluster.*exit 2$/s);
+});
