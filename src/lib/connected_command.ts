@@ -22,6 +22,11 @@ export function shortClusterId({ cluster_id: id, lineage }: ClusterIdentity): st
   return parts.map((part) => part.slice(0, clusterIdDigitsMin)).join("-");
 }
 
+/** A command that a process without a connection suggests for its own cluster, such as a node that cannot start. */
+export function forCluster(command: SuggestedCommand, clusterId: string): SuggestedCommand {
+  return withFlags(command, [["--cluster-id", shortClusterId({ cluster_id: clusterId })]]);
+}
+
 /** Whether a value of `--cluster-id` names the cluster. A lineage that one side lacks is not compared. */
 export function namesCluster(text: string, { cluster_id: id, lineage }: ClusterIdentity): boolean {
   const [idStart = "", lineageStart = ""] = text.split("-");

@@ -4,7 +4,7 @@ import type { Json } from "../api/types.ts";
 import type { NodeSettings } from "./settings.ts";
 import { readIdentity, readStateJson } from "../storage/mod.ts";
 import { joiningPath, serversOf, peerHeadersOf } from "./addresses.ts";
-import { nullIfFailed, ProaError } from "../lib/errors.ts";
+import { nullIfFailed, proa, ProaError } from "../lib/errors.ts";
 import { quoteLine } from "../lib/shell_quote.ts";
 import { sleep, pause } from "../lib/sleep.ts";
 import { requestOf } from "../api/build_request.ts";
@@ -14,6 +14,7 @@ import { plainHttp } from "../client/security.ts";
 import { silentLogger } from "../lib/logger.ts";
 import { systemPlatform } from "../runtime/platform.ts";
 import { storedAddresses } from "../lib/member_url.ts";
+import { forCluster } from "../lib/connected_command.ts";
 
 type Status = Json<"joinMembers">;
 type JoinCredentials = Pick<NodeSettings, "tls" | "clusterKey" | "joinAuthorization">;
@@ -58,7 +59,7 @@ export async function joinCluster(settings: NodeSettings): Promise<NodeSettings>
     if (known === null || !(error instanceof ProaError)) throw error;
     return { ...interrupted, joined: interrupted.joined ?? [] };
   }
-  if (known === null) rejectUsedId(settings, status.members);
+  if (known === null) rejectUsedId(settings, status);
   else if (known.clusterId !== status.cluster_id) {
     throw new ProaError(
       "DATA_FOREIGN",
@@ -76,8 +77,12 @@ export function readJoinedServers(data: string): Pick<Status, "cluster" | "clust
   return readStateJson(joiningPath(data), joinMembers.pick({ cluster: true, cluster_id: true, servers: true }));
 }
 
-function rejectUsedId({ id, data }: NodeSettings, { voters, outgoing, retired }: Status["members"]): void {
-  const hint = `add it under an id that was never used: proa cluster add NEW_ID host:port`;
+function rejectUsedId(
+  { id, data }: NodeSettings,
+  { members, cluster_id: clusterId }: Pick<Status, "members" | "cluster_id">,
+): void {
+  const { voters, outgoing, retired } = members;
+  const hint = ["add it under an id that was never used: ", forCluster(proa`cluster add NEW_ID host:port`, clusterId)];
   if (retired.includes(id))
     throw new ProaError("DATA_FOREIGN", `Cannot join as node ${id}: that node has left the cluster permanently`, {
       hint,
@@ -87,7 +92,7 @@ function rejectUsedId({ id, data }: NodeSettings, { voters, outgoing, retired }:
     "DATA_FOREIGN",
     `Cannot join as node ${id}: it is already a voter, but ${data} does not hold its log and vote`,
     {
-      hint: `proa cluster remove ${id}, then ${hint}`,
+      hint: [forCluster(proa`cluster remove ${id}`, clusterId), ", then ", ...hint],
     },
   );
 }

@@ -33,7 +33,7 @@ test(
     await a.fails(`proa put k w -e ${a.service}`, 2, `has left the cluster permanently)\nhint: ask ${c.service}\n`);
     await a.fails(`proa cluster add 1 ${a.peer} -e ${c.service}`, 2, "\nhint: use an id that was never used");
     expect(await b.refusal(`--id 2 --join ${c.service} --data ~/new`)).toMatch(
-      /^9 .*Cannot join as node 2: that node has left .*\nhint: .*proa cluster add NEW_ID host:port\n/,
+      /^9 .*Cannot join as node 2: that node has left .*\nhint: .*proa cluster add NEW_ID host:port --cluster-id \w{6}\n/,
     );
     expect((await c.connect().get("k")).text).toBe("v");
     expect((await c.run(`proa doctor -e ${c.service}`)).stdout).toMatch(/proa cluster add .*4 HOST:PORT/);

@@ -34,7 +34,9 @@ test("P13 a follower on an empty directory stops with exit 9, and is replaced un
     expect(await comeBackEmpty(cluster, wiped)).toBe(9);
     const said = cluster.log(wiped);
     expect(said).toContain(`Cannot run as node ${wiped}: the cluster has registered another data directory`);
-    expect(said).toContain(`proa cluster remove ${wiped}, then proa cluster add 4 HOST:PORT`);
+    expect(said).toMatch(
+      new RegExp(`proa cluster remove ${wiped} --cluster-id \\w+, then proa cluster add 4 HOST:PORT`),
+    );
     expect((await cluster.status(leader))?.peers.find(({ id }) => id === wiped)?.state).toBe("refused");
     acknowledged.push(...(await write(cluster, "without")));
 

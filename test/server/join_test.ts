@@ -57,7 +57,7 @@ test("the id of a removed node, or of a voter that lost its disk, cannot rejoin 
       );
       for (const id of [2, 3])
         expect(await refused(endpoint, id, directory)).toMatch(
-          /^DATA_FOREIGN Cannot join as node \d: it is already a voter, .*; proa cluster remove \d, then add it under/,
+          /^DATA_FOREIGN Cannot join as node \d: it is already a voter, .*; proa cluster remove \d --cluster-id \w{6}, then add it under/,
         );
       writeIdentity(directory, { clusterId, cluster: "shop", nodeId: 2, directoryNumber: 7 });
       expect((await join([endpoint], 2, directory)).clusterId).toBe(clusterId);

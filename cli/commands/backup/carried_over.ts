@@ -7,7 +7,8 @@ import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspe
 import { scheduleIn } from "../../../src/service/backup/schedule.ts";
 import { authorityIn } from "../../../src/service/join/join_records.ts";
 import type { Store } from "../../../src/store/mod.ts";
-import { rotationLine } from "../../../src/lib/rotation_advice.ts";
+import { rotationCommand } from "../../../src/lib/rotation_advice.ts";
+import { forCluster } from "../../../src/lib/connected_command.ts";
 
 interface TrustedCa {
   readonly name: string;
@@ -23,20 +24,20 @@ export function carriedOverFields(store: Store): { readonly backups_paused?: tru
 }
 
 /** Warns of the CA even with `--quiet`, because saved data cannot show whether its CA has ended since. */
-export function noteCarriedOver(store: Store, output: Context["output"]): void {
+export function noteCarriedOver(store: Store, clusterId: string, output: Context["output"]): void {
   const schedule = scheduleIn(store.records);
   if (schedule !== null)
     output.note(
       hintText([
         "scheduled backups are paused; prefer a new address, which holds no backups of the old cluster, or resume with: ",
-        proa`cluster set ${`backup_to=${schedule.to}`}`,
+        forCluster(proa`cluster set ${`backup_to=${schedule.to}`} --space default`, clusterId),
       ]),
     );
   const ca = trustedCa(store);
   if (ca !== null && output.mode === "table")
     err(
       `proa: warning: the new cluster trusts only the CA ${ca.name} (${ca.fingerprint.slice(0, 16)}…), the newest in this data. ` +
-        `If a later rotation has ended that CA, its certificates work again: once the cluster runs, replace the CA with ${rotationLine()}\n`,
+        `If a later rotation has ended that CA, its certificates work again: once the cluster runs, replace the CA with ${hintText(forCluster(rotationCommand(), clusterId))}\n`,
     );
 }
 

@@ -95,7 +95,7 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
     if (!isReplica && revisionBump === 0)
       output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision ${defaultRevisionBump} prevents that`);
     for (const note of notes) output.note(note);
-    noteCarriedOver(store, output);
+    noteCarriedOver(store, clusterId, output);
     if (!isReplica) notePlainHttp(store, { ...values, isEtcdMember }, output);
   };
   // A reader needs the next step first, but scripts may take it from the last line.

@@ -2,10 +2,20 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { DirectoryRejectedError } from "../../../src/driver/mod.ts";
-import { CorruptError, type HintPart, proa, ProaError, wrongFormatIn } from "../../../src/lib/errors.ts";
+import {
+  CorruptError,
+  type HintPart,
+  proa,
+  ProaError,
+  type SuggestedCommand,
+  unlessFailed,
+  wrongFormatIn,
+} from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { formatVersion } from "../../../src/raft_app/mod.ts";
 import { openSnapshotFiles, snapshotsDirectory, closingAfter } from "../../../src/storage/mod.ts";
+import { forCluster } from "../../../src/lib/connected_command.ts";
+import { readIdentity } from "../../../src/storage/mod.ts";
 
 /** Adds the commands that recover from an error that has stopped the node. The Raft core and its driver name none. */
 export function explainDataError(error: unknown, data: string): unknown {
@@ -13,7 +23,11 @@ export function explainDataError(error: unknown, data: string): unknown {
   if (error instanceof CorruptError) return explainCorruption(error, data);
   if (error instanceof DirectoryRejectedError) {
     const { hintParts, subject: id = 0, unusedId } = error;
-    const [remove, add] = [proa`cluster remove ${id}`, proa`cluster add ${unusedId} HOST:PORT`];
+    const identity = unlessFailed(() => readIdentity(data));
+    const own = (command: SuggestedCommand): SuggestedCommand =>
+      identity === null ? command : forCluster(command, identity.clusterId);
+    const remove = own(proa`cluster remove ${id}`);
+    const add = own(proa`cluster add ${unusedId} HOST:PORT`);
     const start = proa`node start --id ${unusedId} --join ENDPOINT`;
     return error.with({ hint: [...hintParts, ": ", remove, ", then ", add, ", and on an empty directory ", start] });
   }

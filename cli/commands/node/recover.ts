@@ -112,7 +112,7 @@ function printResult(
   ];
   // Scripts may take the command from the last line.
   output.confirmation(json, (stdoutIsTerminal() ? [step, ...facts] : [...facts, step]).join("\n"));
-  noteCarriedOver(store, output);
+  noteCarriedOver(store, clusterId, output);
   for (const note of notes) output.note(note);
 }
 

@@ -17,7 +17,7 @@ import {
   whileHolding,
 } from "../../storage/mod.ts";
 import { selfOf, parseAddress, listenAddresses, isSameAddress } from "../addresses.ts";
-import { ProaError, unlessFailed } from "../../lib/errors.ts";
+import { proa, ProaError, unlessFailed } from "../../lib/errors.ts";
 import { assert } from "../../lib/assert.ts";
 import { authorityIn, initializedRecord, requireAuthority } from "../../service/join/join_records.ts";
 import type { BackgroundTask } from "../background_task.ts";
@@ -31,6 +31,7 @@ import { isSameFile } from "../../lib/same_file.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { readCommitted, storedAuthority } from "../checks/store_rules.ts";
 import { rotationLine } from "../../lib/rotation_advice.ts";
+import { forCluster } from "../../lib/connected_command.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
 export class StartAgain extends Error {}
@@ -298,11 +299,15 @@ function isSoleMember(node: Node): boolean {
 }
 
 /** A node that has received no entries cannot sign the request that would store its new address. */
-function rejectEarlyMove({ self, seeds }: MemberFile): void {
+function rejectEarlyMove({ self, seeds, clusterId }: MemberFile): void {
   const known = seeds.find(({ id }) => id === self.id);
   if (known === undefined || isSameAddress(known, self)) return;
   const reason = `node ${self.id} has not finished joining at ${known.replicate}`;
   throw new ProaError("USAGE", `Cannot advertise ${self.replicate}: ${reason}`, {
-    hint: `run proa cluster remove ${self.id}, then join again with an empty data directory`,
+    hint: [
+      "run ",
+      forCluster(proa`cluster remove ${self.id}`, clusterId),
+      ", then join again with an empty data directory",
+    ],
   });
 }
