@@ -374,8 +374,7 @@ export class Client {
    */
   oncePer<T>(name: string, periodMs: number, job: Job<T>, options: OncePerOptions = {}): Promise<OncePerResult<T>> {
     const { platform, timeoutMs, closing } = this.sessions;
-    // The node that has just served a read reaches a majority. The first endpoint may not.
-    const overHttp: Client["overHttp"] = (call, read) => this.overHttp(call, read, this.router.endpoint);
+    const overHttp = this.overHttp.bind(this);
     return runOncePer({ name, periodMs, options, client: this, platform, timeoutMs, closing, overHttp }, job);
   }
 
@@ -473,15 +472,20 @@ export class Client {
     return this.overHttp(options, async (http) => (await revisionAt(http, { moment, consistency })).revision);
   }
 
-  /** Runs a read over HTTP, trying the endpoint `first` before the others. Rejects as all calls do. */
-  private overHttp<T>(options: CallOptions, read: (http: HttpClient) => Promise<T>, first?: string): Promise<T> {
+  /**
+   * Runs a read over HTTP. It begins with the node that serves the other calls, because the first endpoint may be down or
+   * cut off. Rejects as all calls do.
+   */
+  private overHttp<T>(options: CallOptions, read: (http: HttpClient) => Promise<T>): Promise<T> {
     const call = { signal: options.signal, closing: this.closing.signal, operationName: "read" };
-    return runOverHttp(call, (signal) => read(this.httpClient({ timeoutMs: options.timeoutMs, signal }, first)));
+    return runOverHttp(call, (signal) =>
+      read(this.httpClient({ timeoutMs: options.timeoutMs, signal }, this.router.endpoint)),
+    );
   }
 
   /** A client whose deadline starts now. `signal` must include the closing of this client. */
   private httpClient({ timeoutMs = this.timeoutMs, signal }: CallOptions, first?: string): HttpClient {
-    const endpoints = [...new Set([...(first === undefined ? [] : [first]), ...this.httpOptions.endpoints])];
+    const endpoints = [...new Set([...(first === undefined ? [] : [first]), ...this.router.endpoints])];
     const deadline = this.clock.now() + checkedTimeout(timeoutMs);
     return new HttpClient({ ...this.httpOptions, endpoints, deadline, ...(signal && { closing: signal }) });
   }

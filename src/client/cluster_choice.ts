@@ -131,10 +131,14 @@ export class ClusterChoice {
     return clusterId === (this.hasMajority ? this.groups[0]?.[0]?.[1] : this.chosen);
   }
 
-  /** Why `endpoint` must not be used; null if it may. Throws as {@link choose} does. */
-  failureOf(endpoint: string): EndpointFailure | null {
+  /**
+   * Why `endpoint` must not be used; null if it may. `clusterId` is what the endpoint has reported, and is needed for an
+   * address that a node listed. Throws as {@link choose} does.
+   */
+  failureOf(endpoint: string, clusterId?: string): EndpointFailure | null {
     this.choose();
-    return (this.reported.get(endpoint) ?? this.chosen) === this.chosen ? null : otherCluster;
+    const reported = this.reported.get(endpoint) ?? clusterId;
+    return reported === undefined || this.chosen === null || reported === this.chosen ? null : otherCluster;
   }
 
   /**

@@ -105,6 +105,8 @@ export class HttpClient {
   readonly platform: Platform;
   /** Holds the latency across requests. Each request records its setbacks separately. */
   private readonly network: Discovery;
+  /** The cluster id in the latest response of each endpoint. */
+  private readonly clusterIds = new Map<string, string>();
 
   constructor(options: HttpClientOptions) {
     this.options = options;
@@ -307,11 +309,13 @@ export class HttpClient {
 
   private recordCluster(endpoint: string, headers: Headers): void {
     const report = clusterReportIn(headers);
-    if (report !== null) this.options.clusters?.record(endpoint, report);
+    if (report === null) return;
+    this.clusterIds.set(endpoint, report.cluster_id);
+    this.options.clusters?.record(endpoint, report);
   }
 
   private foreignFailure(endpoint: string): EndpointFailure | null {
-    return this.options.clusters?.failureOf(endpoint) ?? null;
+    return this.options.clusters?.failureOf(endpoint, this.clusterIds.get(endpoint)) ?? null;
   }
 
   /** Null if the write can be sent to `endpoint` now. */

@@ -130,6 +130,11 @@ export class EndpointRouter {
     return this.current?.endpoint;
   }
 
+  /** Every node that the client knows: the configured endpoints, and then the addresses that their cluster lists. */
+  get endpoints(): readonly string[] {
+    return [...new Set([...this.options.endpoints, ...this.listedEndpoints()])];
+  }
+
   /** Why the client has no usable node; null unless a search has failed since its last route. */
   outageError(action: string): ProaError | null {
     return this.outage === null ? null : outcomeError(noAvailableNodeError(action, this.discovery));
@@ -292,13 +297,18 @@ export class EndpointRouter {
     return this.best() ?? (isFinal ? this.discovery.rejection : null);
   }
 
-  /** The configured endpoints, and the addresses that their cluster lists. A client must not bypass a reverse proxy. */
+  /** Like {@link endpoints}, with the addresses of each configured name. */
   private knownEndpoints(): readonly string[] {
+    return [...new Set([...this.discovery.resolved, ...this.listedEndpoints()])];
+  }
+
+  /** The other addresses that the cluster lists. A client must not bypass a reverse proxy. */
+  private listedEndpoints(): readonly string[] {
     const { endpoints, clusters } = this.options;
     const listed = [...this.learned].flatMap(([endpoint, { cluster_id, servers }]) =>
       endpoint.includes("/") || !clusters.isChosen(cluster_id) ? [] : servers.map(({ service }) => service),
     );
-    return [...new Set([...this.discovery.resolved, ...listed.filter((service) => !endpoints.includes(service))])];
+    return listed.filter((service) => !endpoints.includes(service));
   }
 
   /** The leader of the newest term, otherwise a node that knows that leader. Drops the nodes of other clusters. */
