@@ -23,6 +23,7 @@ export type {
   RangeHistoryOptions,
   RangeOptions,
   ReadOptions,
+  RepeatOptions,
   SizeOptions,
   TlsFiles,
   WatchOptions,

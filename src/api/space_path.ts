@@ -18,6 +18,11 @@ export function pathInSpace(path: string, space: string | null): string {
   return name === undefined ? path.replace(spacePathPattern, start) : `${start}${name}`;
 }
 
+/** Whether each space has its own form of this path of `default`. */
+export function isSpacePath(path: string): boolean {
+  return pathInSpace(path, "space") !== path;
+}
+
 /** The inverse of {@link pathInSpace}: the undecoded space name and the path in `default`; null without a space. */
 export function spaceInPath(path: string): { readonly space: string; readonly path: string } | null {
   const slash = path.startsWith(prefix) ? path.indexOf("/", prefix.length) : -1;

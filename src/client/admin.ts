@@ -4,7 +4,8 @@ import type { HttpClient } from "./http/client.ts";
 import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { RouteName } from "../api/routes.ts";
-import { checkFields, isCondition, shapes } from "./arguments.ts";
+import { isSpacePath } from "../api/space_path.ts";
+import { type CallKind, type OptionCheck, optionCheckOf } from "./options.ts";
 import type * as BackupDownload from "./backup_download.ts";
 import type { CallOptions } from "./calls.ts";
 import { closedError } from "./call_errors.ts";
@@ -28,6 +29,8 @@ export type AdminCallOptions = CallOptions;
 export interface MemberChangeOptions extends AdminCallOptions {
   /** Runs the checks and returns the result, but changes nothing. */
   readonly plan?: boolean | undefined;
+  /** The same as `plan`. */
+  readonly dryRun?: boolean | undefined;
 }
 
 type Options = AdminCallOptions;
@@ -51,6 +54,7 @@ export class Admin {
     private readonly clientFor: (options: Options) => HttpClient,
     private readonly closing?: AbortSignal,
     private readonly platform: Platform = systemPlatform,
+    private readonly checkOptions: OptionCheck = optionCheckOf({}),
   ) {}
 
   /** The status of the first node that responds. */
@@ -67,39 +71,36 @@ export class Admin {
    * Adds a non-voting member. Its service port is by default the peer port + 1000. Start it with `join`, and then
    * {@link promote} it.
    */
-  addLearner(
-    { id, replicate, service }: { readonly id: number; readonly replicate: string; readonly service?: string },
+  async addLearner(
+    learner: { readonly id: number; readonly replicate: string; readonly service?: string },
     options: MemberChangeOptions = {},
   ): MemberChange {
+    this.checkOptions("argument", learner, "learner");
+    const { id, replicate, service } = learner;
     const add = {
       id,
       replicate,
       service: service ?? replicate.replace(/\d+$/, (port) => String(Number(port) + servicePortOffset)),
     };
-    return this.call("POST /v1/members", { body: { add, plan: options.plan } }, `add node ${add.id}`, options);
+    return this.changeMembers({ add }, `add node ${add.id}`, options);
   }
 
   /** Waits until a learner has caught up, and makes it a voter. */
   async promote(member: MemberReference, options: MemberChangeOptions = {}): MemberChange {
     const promote = await this.idOf(member, options);
-    return this.call("POST /v1/members", { body: { promote, plan: options.plan } }, `promote node ${promote}`, options);
+    return this.changeMembers({ promote }, `promote node ${promote}`, options);
   }
 
   /** Removes a member. Its id can never be used again. */
   async removeMember(member: MemberReference, options: MemberChangeOptions = {}): MemberChange {
     const remove = await this.idOf(member, options);
-    return this.call("POST /v1/members", { body: { remove, plan: options.plan } }, `remove node ${remove}`, options);
+    return this.changeMembers({ remove }, `remove node ${remove}`, options);
   }
 
   /** Replaces the voters in one change. Voters that are not listed are removed. */
   async setVoters(members: readonly MemberReference[], options: MemberChangeOptions = {}): MemberChange {
     const set = await this.idsOf(members, options);
-    return this.call(
-      "POST /v1/members",
-      { body: { set, plan: options.plan } },
-      `set the voters ${set.join()}`,
-      options,
-    );
+    return this.changeMembers({ set }, `set the voters ${set.join()}`, options);
   }
 
   /** Transfers the leadership of the client's space, by default to the most up-to-date voter. */
@@ -240,6 +241,7 @@ export class Admin {
    * revision is rejected with COMPACTED if it is already compacted, and with FUTURE_REVISION if it does not exist yet.
    */
   async compact(revision?: number, options?: Options): Promise<Json<"compactResult">> {
+    this.checkOptions("compact", options ?? {}, "admin");
     const operationName = "compact the history";
     if (revision !== undefined) return this.call("POST /v1/compact", { body: { revision } }, operationName, options);
     // The status of a node may be behind, so the current revision comes from a linearizable read.
@@ -279,6 +281,7 @@ export class Admin {
     write: (bytes: Uint8Array) => unknown,
     options: Options = {},
   ): Promise<{ readonly missing: readonly string[] }> {
+    this.checkOptions("plainRead", options, "admin");
     const { downloadBackup } = await loadBackupDownload();
     const missing = await this.send(options, (limits) =>
       downloadBackup(
@@ -332,6 +335,15 @@ export class Admin {
     return this.call("POST /v1/certificates/revocations", { body }, "revoke the certificate", options);
   }
 
+  private changeMembers(
+    change: RouteInput<"POST /v1/members">["body"],
+    operationName: string,
+    options: MemberChangeOptions,
+  ): MemberChange {
+    const plan = options.dryRun === true || options.plan;
+    return this.call("POST /v1/members", { body: { ...change, plan } }, operationName, options);
+  }
+
   private async runFileTask(
     route: "POST /v1/erase" | "POST /v1/scrub",
     operationName: string,
@@ -353,12 +365,7 @@ export class Admin {
     operationName: string,
     options: Options = {},
   ): Promise<ResponseBody<R>> {
-    checkFields(
-      options,
-      route === "POST /v1/members" ? shapes.memberChange : shapes.call,
-      "admin options",
-      isCondition,
-    );
+    this.checkOptions(callKindOf(route), options, "admin");
     return this.send(options, (limits) => this.clientFor(limits).call(route, input, operationName)).catch(
       (error: unknown) => {
         const isMissing = error instanceof ProaError && error.code === "NOT_FOUND";
@@ -375,6 +382,19 @@ export class Admin {
     const limits = { signal, closing: this.closing, operationName: "administer the cluster" };
     return runOverHttp(limits, (stopped) => work({ timeoutMs, signal: stopped }));
   }
+}
+
+const specialKinds: Partial<Record<RouteName, CallKind>> = {
+  "POST /v1/members": "memberChange",
+  "POST /v1/compact": "compact",
+  "POST /v1/auth/token": "signIn",
+  "POST /v1/join/tokens": "joinToken",
+};
+
+function callKindOf(route: RouteName): CallKind {
+  const [method, path = ""] = route.split(" ");
+  if (method === "GET") return isSpacePath(path) ? "read" : "clusterRead";
+  return specialKinds[route] ?? (isSpacePath(path) ? "spaceWrite" : "clusterWrite");
 }
 
 /** Reports a rise of the feature level to `listener`, unless {@link Admin.raiseLevel} has asked for it. */

@@ -7,7 +7,7 @@ import { invalidCall } from "./outcomes.ts";
 import { quotable, hideSecrets, secretsIn } from "../lib/secrets.ts";
 
 /** A `typeof` name, "array", "signal", a list of allowed strings, or "checked" for a value that its consumer checks. */
-type FieldType =
+export type FieldType =
   | "boolean"
   | "number"
   | "string"
@@ -19,85 +19,16 @@ type FieldType =
   | readonly string[];
 export type Shape = Readonly<Record<string, FieldType>>;
 
-const call = { timeoutMs: "number", signal: "signal" } as const;
-const read = { ...call, consistency: ["linearizable", "lease", "stale"] } as const;
-const history = {
-  ...read,
-  below: "number",
-  limit: "number",
-  after: "number",
-  since: "checked",
-  at: "checked",
-  author: "string",
-} as const;
-
-/** The options of each kind of call. */
-export const shapes = {
-  call,
-  memberChange: { ...call, plan: "boolean" },
-  connect: {
-    endpoints: "array",
-    tls: "object",
-    credentials: "object",
-    space: "string",
-    timeoutMs: "number",
-    repeatUnknown: "boolean",
-    onConnectionChange: "function",
-    onLevelRaised: "function",
-  },
-  tls: { ca: "checked", cert: "checked", key: "checked", mode: "checked", clientCertificates: "checked" },
-  put: { ...call, ifAbsent: "boolean", ifRevision: "number", lease: "number", ttlMs: "number", large: "boolean" },
-  txn: { ...call, large: "boolean" },
-  apply: {
-    ...call,
-    dryRun: "boolean",
-    ifRevision: "number",
-    allowEmpty: "boolean",
-    allowAnyPrefix: "boolean",
-    requestId: "string",
-  },
-  delete: { ...call, ifRevision: "number" },
-  get: { ...read, revision: "number", at: "checked" },
-  range: { ...read, revision: "number", at: "checked", limit: "number", keysOnly: "boolean", search: "checked" },
-  history: { ...history, times: "boolean" },
-  rangeHistory: { ...history, skip: "number", values: "boolean" },
-  watch: {
-    ...call,
-    from: "number",
-    initial: "boolean",
-    previous: "boolean",
-    only: ["put", "delete"],
-    progress: "boolean",
-  },
-  lock: {
-    ...call,
-    ttlMs: "number",
-    holders: "number",
-    value: "checked",
-    command: "string",
-    onRenewed: "function",
-    onWaiting: "function",
-  },
-  register: { ...call, ttlMs: "number", onChange: "function" },
-  locks: { ...call, name: "string" },
-  campaign: { ...call, ttlMs: "number", onWaiting: "function" },
-  follow: { signal: "signal", onInvalid: "function", shared: "boolean" },
-  observe: { signal: "signal" },
-  grant: { ...call, ttlMs: "number", id: "number" },
-  keepAlive: { ...call, onRenewed: "function" },
-  timeToLive: { ...call, start: "checked", limit: "number" },
-  leases: { ...call, after: "number", limit: "number" },
-} as const satisfies Readonly<Record<string, Shape>>;
-
-/** Whether a field that a call does not know must be rejected, because ignoring it would change more than intended. */
-export type IsRestriction = (name: string, value: unknown) => boolean;
-
-/** For writes: the conditions of other writes, and the dry run of member changes. */
-export const isCondition: IsRestriction = (name, value) =>
-  /^(if([A-Z_].*)?|plan)$/.test(name) && value !== undefined && value !== false;
+/** How to treat the fields that a shape lacks. */
+export interface OtherFields {
+  /** Whether such a field must be rejected, because ignoring it would change more than intended. */
+  readonly isRestriction?: (name: string, value: unknown) => boolean;
+  /** Its keys are the names that have a meaning elsewhere, and are therefore no misspellings. */
+  readonly otherNames?: object;
+}
 
 /** For objects that have no room for a program's own fields. */
-export const isAnyField: IsRestriction = () => true;
+export const noOtherFields: OtherFields = { isRestriction: () => true };
 
 /** Objects that programs pass by mistake, and whose fields all look unset. */
 const notOptions = /^(AbortSignal|Promise|Map|Set|Date|RegExp|URL|.*Array|ArrayBuffer)$/;
@@ -107,28 +38,34 @@ const notOptions = /^(AbortSignal|Promise|Map|Set|Date|RegExp|URL|.*Array|ArrayB
  * the program or to another call, and are ignored unless they are misspellings or restrictions. `what` names the object in
  * the message.
  */
-export function checkFields(value: unknown, shape: Shape, what: string, isRestriction?: IsRestriction): void {
+export function checkFields(value: unknown, shape: Shape, what: string, others: OtherFields = {}): void {
   if (typeof value !== "object" || value === null) throw wrongType(what, "an object", value);
   if (value.constructor !== Object && notOptions.test(typeName(value))) throw wrongType(what, "an object", value);
   const fields = value as Readonly<Record<string, unknown>>;
   for (const name in fields) {
     const type = Object.hasOwn(shape, name) ? shape[name] : undefined;
     if (type === undefined) {
-      checkUnknownField(name, fields, shape, what, isRestriction);
+      checkUnknownField(name, fields, shape, what, others);
       continue;
     }
     const field = fields[name];
-    if (field === undefined || type === "checked") continue;
-    if (typeof type !== "string") {
-      if (!type.some((word) => word === field))
-        throw invalidCall(`Invalid ${what}: ${name} must be one of ${type.join(", ")}`);
-    } else if (type === "signal") {
-      if (field !== null && typeof (field as Partial<AbortSignal>).addEventListener !== "function")
-        throw invalidCall(`Invalid ${what}: ${name} must be an AbortSignal, got ${typeName(field)}`);
-    } else if (type === "array" ? !Array.isArray(field) : typeof field !== type) {
-      throw invalidCall(`Invalid ${what}: ${name} must be of type ${type}, got ${typeName(field)}`);
-    }
+    if (field === undefined || hasType(field, type)) continue;
+    if (typeof type !== "string") throw invalidCall(`Invalid ${what}: ${name} must be one of ${type.join(", ")}`);
+    const expected = type === "signal" ? "an AbortSignal" : `of type ${type}`;
+    throw invalidCall(`Invalid ${what}: ${name} must be ${expected}, got ${typeName(field)}`);
   }
+}
+
+export function hasType(value: unknown, type: FieldType): boolean {
+  if (typeof type !== "string") return type.some((word) => word === value);
+  if (type === "checked") return true;
+  if (type === "signal")
+    return value === null || typeof (value as Partial<AbortSignal>).addEventListener === "function";
+  return type === "array" ? Array.isArray(value) : typeof value === type;
+}
+
+export function unknownFieldError(what: string, name: string, reason: string): Error {
+  return invalidCall(`Invalid ${what}: unknown field ${JSON.stringify(name)}; ${reason}`);
 }
 
 /** The mod revision that a key must have; 0: it must not exist; null: no condition. */
@@ -207,8 +144,6 @@ export function wrongType(what: string, expected: string, value: unknown): Error
   return invalidCall(`Invalid ${what}: expected ${expected}, got ${typeName(value)}`);
 }
 
-const optionShapes: readonly Shape[] = Object.values(shapes);
-
 /** The unknown names that are known to be no misspelling for a shape, because the test is too slow for every call. */
 const unrelatedNames = new WeakMap<Shape, Set<string>>();
 const unrelatedNamesMax = 256;
@@ -218,17 +153,17 @@ function checkUnknownField(
   fields: Readonly<Record<string, unknown>>,
   shape: Shape,
   what: string,
-  isRestriction: IsRestriction | undefined,
+  { isRestriction, otherNames = {} }: OtherFields,
 ): void {
   const isRejected = isRestriction?.(name, fields[name]) === true;
   const unrelated = unrelatedNames.get(shape) ?? new Set();
   if (!isRejected && unrelated.has(name)) return;
   const known = Object.keys(shape);
-  const isOfOtherCall = optionShapes.includes(shape) && optionShapes.some((other) => Object.hasOwn(other, name));
+  const isOfOtherCall = Object.hasOwn(otherNames, name);
   const intended = isOfOtherCall ? null : intendedOption(name, fields, known);
   if (intended !== null || isRejected) {
     const hint = intended === null ? `expected ${known.join(", ")}` : `did you mean ${intended}?`;
-    throw invalidCall(`Invalid ${what}: unknown field ${JSON.stringify(name)}; ${hint}`);
+    throw unknownFieldError(what, name, hint);
   }
   if (unrelated.size < unrelatedNamesMax && (isOfOtherCall || intendedOption(name, {}, known) === null))
     unrelatedNames.set(shape, unrelated.add(name));

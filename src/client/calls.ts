@@ -50,13 +50,23 @@ export interface TlsFiles {
 
 /**
  * Options that every call accepts. An options object may also hold other fields, which are ignored. A wrong type, a
- * misspelled option, and a condition that the call cannot check are rejected with `INVALID_REQUEST`.
+ * misspelled option, and an option of another call that would change this one, such as `dryRun` or another `space`, are
+ * rejected with `INVALID_REQUEST`.
  */
 export interface CallOptions {
   /** The timeout in milliseconds, including retries and reconnects. */
   readonly timeoutMs?: number | undefined;
   /** Aborts the call. It rejects with the signal's reason, or with an unknown outcome if a write was already sent. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** The option of a write that can be repeated after an unknown outcome. */
+export interface RepeatOptions {
+  /**
+   * The `requestId` of an `UnknownOutcomeError`, or a new id (docs/reference/http.md#exactly-once). Calls with the same id and
+   * arguments take effect at most once, and each reports the result.
+   */
+  readonly requestId?: string | undefined;
 }
 
 /** The options of a read. */

@@ -14,6 +14,7 @@ import type {
   RangeHistoryOptions,
   RangeOptions,
   ReadOptions,
+  RepeatOptions,
   SizeOptions,
   WatchOptions,
   WatchSelection,
@@ -37,7 +38,7 @@ import { rangeOf, rangeToDelete, rangeToWatch, type Selection } from "./keys/sel
 import { type RangeHistoryPage, readHistory } from "./keys/history.ts";
 import { searchPage } from "./keys/search.ts";
 import { momentOf } from "./keys/times.ts";
-import { txnOperation, type Txn, type TxnOutcome } from "./keys/txn.ts";
+import { checkMisplacedOptions, txnOperation, type Txn, type TxnOutcome } from "./keys/txn.ts";
 import { ClientLeases } from "./leases/leases.ts";
 import { acquireLock, type Lock, lockKeyPrefix, type LockOptions, tryLock } from "./leases/lock.ts";
 import { register, type RegisterOptions, type Registration } from "./leases/registration.ts";
@@ -62,15 +63,14 @@ import {
   checkedRevision,
   checkedSpace,
   checkedTimeout,
-  checkFields,
   endpointOf,
-  isCondition,
-  type IsRestriction,
   leaseFieldsOf,
   revisionOf,
-  shapes,
+  unknownFieldError,
   wrongType,
 } from "./arguments.ts";
+import { checkConnectOptions, type OptionCheck, optionCheckOf } from "./options.ts";
+import { underRequestId } from "./repeats.ts";
 import { type ApplyConflict, applyObject, type ApplyOptions, type ApplyResult } from "./apply/from_object.ts";
 import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
@@ -104,6 +104,8 @@ export class Client {
   readonly lease: ClientLeases;
   /** Manages members, spaces, users, roles, settings and backups. */
   readonly admin: Admin;
+  /** @internal */
+  readonly checkOptions: OptionCheck;
   private readonly timeoutMs: number;
   private readonly clock: ClientClock;
   private readonly sessions: LeaseSessions;
@@ -119,13 +121,13 @@ export class Client {
   /** Use `connect`, which supplies the platform. Throws a `NotAppliedError` for a malformed endpoint. */
   constructor(options: ConnectOptions, platform: Platform, choice?: ClusterChoice, authentication?: Authentication) {
     const { clock } = platform;
-    checkFields(options, shapes.connect, "connect options");
-    if (options.tls !== undefined) checkFields(options.tls, shapes.tls, "tls options");
+    checkConnectOptions(options);
     const { endpoints = defaultEndpoints, timeoutMs = timeoutMsDefault, repeatUnknown = true } = options;
     const addresses = endpoints.map((text) => endpointOf(text));
     if (addresses.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
+    this.checkOptions = optionCheckOf({ ...options, endpoints: addresses });
     const { credentials } = options;
     const { authorization, security } = authentication ?? {
       authorization: credentials === undefined ? null : authorizationOf(credentials),
@@ -144,9 +146,9 @@ export class Client {
     this.httpOptions = { ...target, onLevelRaised: levelListener(options.onLevelRaised) };
     this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });
     this.sessions = new LeaseSessions(this, platform, this.timeoutMs, this.router);
-    this.lease = new ClientLeases(this.sessions);
+    this.lease = new ClientLeases(this.sessions, this.checkOptions);
     this.polls = new SharedPolls(this.router, this.closing.signal);
-    this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal, platform);
+    this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal, platform, this.checkOptions);
     this.starts = new WatchStarts(this, clock);
     this.pipeline = new CallPipeline({
       gate: this.starts,
@@ -160,23 +162,27 @@ export class Client {
   }
 
   /** Writes a value. Resolves once a majority has it on disk and it is applied. */
-  put(key: Bytes, value: Bytes, options?: CallOptions & LeaseOptions & SizeOptions): Promise<WriteResult>;
   put(
     key: Bytes,
     value: Bytes,
-    options: CallOptions & LeaseOptions & SizeOptions & Condition,
+    options?: CallOptions & LeaseOptions & SizeOptions & RepeatOptions,
+  ): Promise<WriteResult>;
+  put(
+    key: Bytes,
+    value: Bytes,
+    options: CallOptions & LeaseOptions & SizeOptions & RepeatOptions & Condition,
   ): Promise<WriteResult | ConditionFailed>;
   async put(
     key: Bytes,
     value: Bytes,
-    options: CallOptions & LeaseOptions & SizeOptions & Partial<Condition> = {},
+    options: CallOptions & LeaseOptions & SizeOptions & RepeatOptions & Partial<Condition> = {},
   ): Promise<WriteResult | ConditionFailed> {
-    checkFields(options, shapes.put, "put options", isCondition);
+    this.checkOptions("put", options);
     const ifRevision = revisionOf(options);
     const plain = { key: bytesOf(key), value: bytesOf(value, "value"), ifRevision };
     const hasLease = options.lease !== undefined || options.ttlMs !== undefined;
     const command = hasLease ? { ...plain, ...leaseFieldsOf(options) } : plain;
-    const result = await this.run(putOperation(command, options), options);
+    const result = await this.run(underRequestId(putOperation(command, options), options), options);
     const missing = leaseError("put", result);
     if (missing !== null) throw outcomeError(missing);
     const failed = conditionFailureOf(result);
@@ -189,22 +195,25 @@ export class Client {
 
   /** Reads a key. Returns null if the key does not exist. */
   async get(key: Bytes, options: ReadOptions = {}): Promise<KeyValue | null> {
-    checkFields(options, shapes.get, "get options");
+    this.checkOptions("get", options);
     if (options.at !== undefined) return this.get(key, await this.pinned(options));
     const { consistency = "linearizable", revision } = options;
     return await this.run(getOperation(bytesOf(key), { consistency, revision: checkedRevision(revision) }), options);
   }
 
   /** Deletes a key. If the key does not exist, nothing changes and `deleted` is 0. */
-  delete(key: Bytes, options?: CallOptions): Promise<DeleteResult>;
-  delete(key: Bytes, options: CallOptions & { readonly ifRevision: number }): Promise<DeleteResult | ConditionFailed>;
+  delete(key: Bytes, options?: CallOptions & RepeatOptions): Promise<DeleteResult>;
+  delete(
+    key: Bytes,
+    options: CallOptions & RepeatOptions & { readonly ifRevision: number },
+  ): Promise<DeleteResult | ConditionFailed>;
   async delete(
     key: Bytes,
-    options: CallOptions & { readonly ifRevision?: number } = {},
+    options: CallOptions & RepeatOptions & { readonly ifRevision?: number } = {},
   ): Promise<DeleteResult | ConditionFailed> {
-    checkFields(options, shapes.delete, "delete options", isCondition);
+    this.checkOptions("delete", options);
     const ifRevision = revisionOf(options);
-    const result = await this.run(deleteOperation({ key: bytesOf(key), ifRevision }), options);
+    const result = await this.run(underRequestId(deleteOperation({ key: bytesOf(key), ifRevision }), options), options);
     return conditionFailureOf(result) ?? deleteResultOf(result);
   }
 
@@ -212,21 +221,21 @@ export class Client {
    * Deletes all keys of a range in one revision. An undefined or unknown field and an empty `end` are rejected; omit a
    * bound to leave the range open.
    */
-  async deleteRange(selection: Selection, options: CallOptions = {}): Promise<DeleteResult> {
+  async deleteRange(selection: Selection, options: CallOptions & RepeatOptions = {}): Promise<DeleteResult> {
     const range = rangeToDelete(selection);
-    const isEverything = Object.keys(selection).length === 0;
-    const isRestriction: IsRestriction = (name, value) =>
-      isCondition(name, value) ||
-      name === "search" ||
-      (isEverything && ["key", "prefix", "start", "end"].includes(name));
-    checkFields(options, shapes.call, "deleteRange options", isRestriction);
-    return deleteResultOf(await this.run(deleteRangeOperation(range), options));
+    this.checkOptions("deleteRange", options);
+    const misplaced = ["key", "prefix", "start", "end"].find((name) => name in options);
+    if (misplaced !== undefined && Object.keys(selection).length === 0)
+      throw unknownFieldError("deleteRange options", misplaced, "the selection is the first argument");
+    return deleteResultOf(await this.run(underRequestId(deleteRangeOperation(range), options), options));
   }
 
   /** Runs `then` if all conditions in `if` hold, otherwise `else`, atomically and in one revision. */
-  async txn(txn: Txn, options: CallOptions & SizeOptions = {}): Promise<TxnOutcome> {
-    checkFields(options, shapes.txn, "txn options", isCondition);
-    return this.run(txnOperation(txn, { large: options.large }), options);
+  async txn(txn: Txn, options: CallOptions & SizeOptions & RepeatOptions = {}): Promise<TxnOutcome> {
+    this.checkOptions("txn", options);
+    const operation = txnOperation(txn, { large: options.large });
+    checkMisplacedOptions(txn, this.checkOptions);
+    return this.run(underRequestId(operation, options), options);
   }
 
   /**
@@ -246,13 +255,18 @@ export class Client {
   history(selection: WatchSelection, options?: RangeHistoryOptions): Promise<RangeHistoryPage>;
   history(selected: Bytes | WatchSelection, options = {}): Promise<HistoryPage | RangeHistoryPage> {
     const { platform } = this.httpOptions;
-    const ports = { run: this.run.bind(this), overHttp: this.overHttp.bind(this), wallTime: () => platform.wallTime() };
+    const ports = {
+      checkOptions: this.checkOptions,
+      run: this.run.bind(this),
+      overHttp: this.overHttp.bind(this),
+      wallTime: () => platform.wallTime(),
+    };
     return readHistory(ports, selected, options);
   }
 
   /** Reads one page of a range, with keys in byte order. */
   async range(selection: Selection, options: RangeOptions = {}): Promise<RangePage> {
-    checkFields(options, shapes.range, "range options");
+    this.checkOptions("range", options);
     if (options.at !== undefined) return this.range(selection, await this.pinned(options));
     const { keysOnly = false, consistency = "linearizable" } = options;
     const revision = checkedRevision(options.revision);
@@ -264,7 +278,7 @@ export class Client {
 
   /** All items of a range as they were at one revision, read page by page. `timeoutMs` applies to each page. */
   async *scan(selection: Selection, options: RangeOptions = {}): AsyncGenerator<KeyValue, void, void> {
-    checkFields(options, shapes.range, "scan options");
+    this.checkOptions("range", options, "scan");
     const { start, end } = rangeOf(selection);
     const { timeoutMs, signal, consistency, keysOnly, search, limit = pageSize(pageKeysMax) } = options;
     const { revision } = options.at === undefined ? options : await this.pinned(options);
@@ -291,7 +305,7 @@ export class Client {
    * FUTURE_REVISION if the store never reached `from`. Leaving the loop cancels the watch.
    */
   watch(selection: WatchSelection, options: WatchOptions = {}): AsyncGenerator<WatchedRevision, void, void> {
-    checkFields(options, shapes.watch, "watch options");
+    this.checkOptions("watch", options);
     const range = rangeToWatch(selection);
     const { previous = false, only = null, progress = false } = options;
     const from = checkedRevision(options.from);
@@ -328,7 +342,7 @@ export class Client {
     selection: WatchSelection,
     options: Pick<CallOptions, "signal"> = {},
   ): AsyncGenerator<MirroredState, void, void> {
-    checkFields(options, shapes.observe, "mirror options");
+    this.checkOptions("observe", options, "mirror");
     return mirrorNewest({ store: this, clock: this.clock, closing: this.closing.signal }, selection, options);
   }
 
@@ -337,7 +351,7 @@ export class Client {
    * no default timeout; at `timeoutMs`, rejects with WAIT_TIMEOUT.
    */
   async waitFor(condition: WaitCondition, options: CallOptions = {}): Promise<WaitResult> {
-    checkFields(options, shapes.call, "waitFor options");
+    this.checkOptions("read", options, "waitFor");
     const limits = { signal: options.signal, timeoutMs: checkedTimeout(options.timeoutMs ?? Infinity) };
     const { clock, starts, router } = this;
     return waitFor({ store: this, clock, starts, router, closing: this.closing.signal }, condition, limits);
@@ -348,13 +362,13 @@ export class Client {
    * docs/guides/locks.md for the guarantees. Rejects with WAIT_TIMEOUT if `timeoutMs` expires.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    checkFields(options, shapes.lock, "lock options");
+    this.checkOptions("lock", options);
     return acquireLock(name, options, this.sessions);
   }
 
   /** Like {@link lock}, but returns null instead of waiting for another holder. `timeoutMs` limits the requests. */
   async tryLock(name: string, options: LockOptions = {}): Promise<Lock | null> {
-    checkFields(options, shapes.lock, "lock options");
+    this.checkOptions("tryLock", options, "lock");
     return tryLock(name, options, this.sessions);
   }
 
@@ -363,7 +377,7 @@ export class Client {
    * See {@link Registration}.
    */
   async register(key: Bytes, value: Bytes, options: RegisterOptions = {}): Promise<Registration> {
-    checkFields(options, shapes.register, "register options", isCondition);
+    this.checkOptions("register", options);
     return register({ key, value }, options, this.sessions);
   }
 
@@ -380,7 +394,7 @@ export class Client {
 
   /** Lists the locks, semaphores and elections that are held, with their holders and waiters, sorted by name. */
   async locks(options: LocksOptions = {}): Promise<LockState[]> {
-    checkFields(options, shapes.locks, "locks options");
+    this.checkOptions("locks", options);
     const prefix = options.name === undefined ? lockPrefix : lockKeyPrefix(options.name);
     return locksOf(await readLockKeys(this, prefix, options));
   }
@@ -408,17 +422,18 @@ export class Client {
   /**
    * Adds to a 64-bit counter and returns the sum; pass a `bigint` for sums above 2^53. A missing key counts as 0. The key
    * keeps its lease, so create an expiring counter with `put`. Concurrent calls on one key share a write, unless they
-   * have their own `timeoutMs` or `signal`. Each call gets its own sum, and watchers see only the last.
+   * have their own `timeoutMs`, `signal` or `requestId`. Each call gets its own sum, and watchers see only the last.
    */
-  incr(key: Bytes, by?: number, options?: CallOptions): Promise<number>;
-  incr(key: Bytes, by: bigint, options?: CallOptions): Promise<bigint>;
-  async incr(key: Bytes, by: number | bigint = 1, options: CallOptions = {}): Promise<number | bigint> {
+  incr(key: Bytes, by?: number, options?: CallOptions & RepeatOptions): Promise<number>;
+  incr(key: Bytes, by: bigint, options?: CallOptions & RepeatOptions): Promise<bigint>;
+  async incr(key: Bytes, by: number | bigint = 1, options: CallOptions & RepeatOptions = {}): Promise<number | bigint> {
     if (typeof by !== "bigint" && !Number.isSafeInteger(by)) throw wrongType("increment", "an integer", by);
     return this.updater.add(bytesOf(key), { by }, options);
   }
 
   /** Returns the store's current revision, or its revision at the time `at`, by a linearizable read. */
   async revision(options: CallOptions & Pick<ReadOptions, "at"> = {}): Promise<number> {
+    this.checkOptions("plainRead", options, "revision");
     const { timeoutMs, signal, at } = options;
     if (at !== undefined) return this.revisionAt(at, { timeoutMs, signal });
     const query = { timeoutMs, signal, limit: 1, keysOnly: true };

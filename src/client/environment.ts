@@ -47,6 +47,7 @@ export function optionsFromEnvironment(
   };
   return {
     ...options,
+    ...(context !== undefined && endpoints !== undefined && { context }), // calls may repeat it among their options
     ...(endpoints !== undefined && { endpoints }),
     ...(Object.keys(tls).length > 0 && { tls }),
     ...(token !== undefined && { credentials: { token } }),

@@ -11,9 +11,10 @@ import { asProaError, nullIfFailed, proa, type ProaError } from "../lib/errors.t
 import { timeText } from "../lib/moment.ts";
 import { anySignal } from "../lib/signals.ts";
 import { pause } from "../lib/sleep.ts";
-import { checkFields, shapes, wrongType } from "./arguments.ts";
+import { wrongType } from "./arguments.ts";
 import type { CallOptions, HistoryOptions } from "./calls.ts";
 import type { HttpClient } from "./http/client.ts";
+import { HistoryPin } from "./history_pin.ts";
 import type { KeyStore } from "./keys/key_store.ts";
 import type { HistoryPage } from "./keys/operations.ts";
 import type { Txn, TxnOutcome } from "./keys/txn.ts";
@@ -75,7 +76,7 @@ const retryMs = 200;
 /** See `Client.oncePer`. */
 export async function runOncePer<T>(call: Call, job: Job<T>): Promise<OncePerResult<T>> {
   const { name, periodMs, options } = call;
-  checkFields(options, { ...shapes.lock, wait: "boolean", onUndoFailed: "function" }, "oncePer options");
+  call.client.checkOptions("oncePer", options);
   if ("holders" in options && (options.holders ?? 1) !== 1)
     throw invalidCall(`Cannot run ${name} with several holders`);
   if (typeof job !== "function") throw wrongType("job", "a function", job);
@@ -186,7 +187,9 @@ async function claimAndRun<T>(
   // The token makes the value unique, so the undo recognizes a claim whose outcome is unknown.
   const value = JSON.stringify({ ...times, token: lock.token, ...owner });
   const fence = { key: lock.key, createRevision: lock.token };
-  const whileHeld = (): CallOptions => ({ timeoutMs: Math.max(timeoutMs, lock.heldUntil - platform.clock.now()) });
+  const pin = new HistoryPin();
+  const whileHeld = (): CallOptions =>
+    pin.add({ timeoutMs: Math.max(timeoutMs, lock.heldUntil - platform.clock.now()) });
   let hasStarted = false;
   try {
     const claim = { if: [fence, { key, modRevision: previous?.modRevision ?? 0 }], then: [{ put: key, value }] };

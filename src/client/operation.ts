@@ -11,10 +11,13 @@ export type Consistency = "linearizable" | "lease" | "stale";
 
 /** Identifies a write across calls. */
 export interface Repeatable {
-  /** Null lets the client choose the id, which the error of an unknown outcome then reports. */
+  /** Null lets the client choose the id. A write with an id gets a frame of its own. */
   readonly id: RequestId | null;
-  /** Replaces the digest of the commands when a node compares a retry with the first request. */
-  readonly fingerprint: number;
+  /**
+   * Replaces the digest of the commands when a node compares a repeat with the first request; null if they are the same. It
+   * is sent only if the write is alone in its frame.
+   */
+  readonly fingerprint: number | null;
 }
 
 export interface Operation<T> {
@@ -27,7 +30,7 @@ export interface Operation<T> {
   readonly bytes: number;
   /** Set for a put or a transaction above the default limits. Its `bytes` must fill a frame of its own. */
   readonly hasLargeValue?: boolean;
-  /** Set for a write that its caller may repeat under the same id. Its `bytes` must fill a frame of its own. */
+  /** Set for a write that its caller may repeat under the same id. */
   readonly once?: Repeatable | undefined;
   /** Appends exactly one command or query, again for each retry. Throws a {@link ProaError} if it is invalid. */
   encode(writer: ByteWriter): void;

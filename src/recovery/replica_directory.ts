@@ -5,10 +5,10 @@ import { parseServers } from "../api/server_list.ts";
 import { ProaError } from "../lib/errors.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
 import { newMembership } from "../raft/mod.ts";
-import { checkOptionNames } from "../raft_app/mod.ts";
 import { currentRuntime } from "../runtime/current.ts";
 import { notListed, serversOf } from "../server/addresses.ts";
 import type { RecoveredReplica, RecoverOptions, RestoreOptions } from "../server/replica/types.ts";
+import { checkWriteOptions } from "../server/replica/write_options.ts";
 import { failWithoutSecretsOf } from "../server/secret_options.ts";
 
 /**
@@ -20,7 +20,7 @@ export function restoreReplica(options: RestoreOptions): Promise<{ readonly sequ
 }
 
 async function restore(options: RestoreOptions): Promise<{ readonly sequence: number }> {
-  checkOptionNames(options, ["file", "id", "servers", "data", "cluster", "token", "identities"]);
+  checkWriteOptions(options, ["file", "id", "servers", "data", "cluster", "token", "identities"]);
   const { file, id, data, cluster, token = "", identities = [] } = options;
   requireStrings({ file, servers: options.servers, data });
   const listed = parseServers(options.servers);
@@ -49,7 +49,7 @@ export function recoverReplica(options: RecoverOptions): Promise<RecoveredReplic
 }
 
 async function recover(options: RecoverOptions): Promise<RecoveredReplica> {
-  checkOptionNames(options, ["data", "servers"]);
+  checkWriteOptions(options, ["data", "servers"]);
   const { data, servers } = options;
   requireStrings({ data, servers: servers ?? data });
   const { recoverDirectory } = await import("./recover.ts");

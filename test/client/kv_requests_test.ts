@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { callKeyRoute, getKey, listKeys, nextKeyOf, putKey } from "../../src/client/http/kv_requests.ts";
+import { optionCheckOf } from "../../src/client/options.ts";
 import { readHistory } from "../../src/client/keys/history.ts";
 import { ok, readyNode, withServers } from "./foreign_server.ts";
 import type { Received } from "./foreign_server.ts";
@@ -125,7 +126,7 @@ test("a version without a value is a malformed history, not an empty value", asy
   await asked(
     () => ok({ revision: 3, compacted_revision: 0, versions: [version] }),
     async (client) => {
-      const ports = { overHttp: (_options, read) => read(client), wallTime: Date.now };
+      const ports = { checkOptions: optionCheckOf({}), overHttp: (_options, read) => read(client), wallTime: Date.now };
       await expect(readHistory(ports, "k", { times: true })).rejects.toThrow(
         "Cannot read the history: a version has no value",
       );

@@ -98,7 +98,7 @@ const runnable = Object.entries(calls).filter(([name]) => !isNode || name !== "a
 const others = [
   "client.election client.prefix client.json client.close client.pinned client.revisionAt client.overHttp",
   "client.httpClient admin.call admin.send admin.runFileTask view.prefix view.json view.full view.entryOf kept.lost kept.ended kept.stop",
-  "view.statesOf",
+  "view.statesOf admin.changeMembers",
 ].flatMap((line) => line.split(" "));
 
 async function keptLease(client: Client): Promise<KeptLease> {

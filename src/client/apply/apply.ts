@@ -12,10 +12,11 @@ import { displayKey } from "../../lib/key_text.ts";
 import { isShortTxnLimit } from "../../lib/released_texts.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
-import { fingerprintOf, keyBytes, keyText, type RequestId } from "../../wire/mod.ts";
+import { fingerprintOf, keyText, type RequestId } from "../../wire/mod.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
+import { followingId } from "../repeats.ts";
 import { backoffMs } from "../retry.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { type Conflict, conflictsIn, type HistoryReader } from "./conflicts.ts";
@@ -126,10 +127,6 @@ function fingerprintOfRequest({ prefix, puts, ifRevision }: ApplyRequest): numbe
     writer.u32(crc32(value));
   }
   return fingerprintOf(writer.peek());
-}
-
-function followingId(id: RequestId): RequestId {
-  return { ...id, session: `${id.session.slice(0, 40)}_${crc32(keyBytes(id.session)).toString(36)}` };
 }
 
 /** What the transaction at `result.revision` has changed. It may be that of an earlier request with the same id. */

@@ -1,13 +1,15 @@
 /** `Client.apply` and `View.apply`: turns an object into wanted keys, and the outcome into names relative to the prefix. */
 import { displayKey } from "../../lib/key_text.ts";
-import { parseRequestId, validateKeyLength } from "../../wire/mod.ts";
-import { checkedRevision, checkFields, isCondition, shapes, typeName, wrongType } from "../arguments.ts";
-import type { CallOptions } from "../calls.ts";
+import { validateKeyLength } from "../../wire/mod.ts";
+import { checkedRevision, typeName, wrongType } from "../arguments.ts";
+import type { CallOptions, RepeatOptions } from "../calls.ts";
+import { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import { differences, revert } from "../keys/revert.ts";
 import { type RevertClient, revertStoreOf } from "../keys/revert_store.ts";
 import { invalidCall, requireValid } from "../outcomes.ts";
+import { requestIdOf } from "../repeats.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { jsonText, ValidationError } from "../views/codec.ts";
 import { applyKeys, type ApplyPorts } from "./apply.ts";
@@ -15,7 +17,7 @@ import type { Conflict } from "./conflicts.ts";
 import { type KeyFate, lacksSeparator, type WantedPut } from "./plan.ts";
 
 /** The options of `apply`. */
-export interface ApplyOptions extends CallOptions {
+export interface ApplyOptions extends CallOptions, RepeatOptions {
   /** Returns the differences and their revision, and writes nothing. */
   readonly dryRun?: boolean | undefined;
   /** Only if no key under the prefix has changed after this revision, such as the revision of a dry run. */
@@ -24,8 +26,6 @@ export interface ApplyOptions extends CallOptions {
   readonly allowEmpty?: boolean | undefined;
   /** Accepts the empty prefix, and a prefix such as `app` that lacks a final separator and so also covers `app2/a`. */
   readonly allowAnyPrefix?: boolean | undefined;
-  /** The `requestId` of an `UnknownOutcomeError`. The call then applies at most once, and reports the result. */
-  readonly requestId?: string | undefined;
 }
 
 /**
@@ -63,7 +63,7 @@ export interface ApplyConflict {
 }
 
 /** The calls of an apply and of its undo. */
-type ApplyClient = ApplyPorts["store"] & RevertClient & Pick<KeyStore, "scan">;
+type ApplyClient = ApplyPorts["store"] & RevertClient & Pick<KeyStore, "checkOptions" | "scan">;
 
 /** What a view needs to apply its values. */
 export interface Applier {
@@ -77,7 +77,7 @@ export async function applyObject(
   values: object,
   options: ApplyOptions,
 ): Promise<ApplyResult | ApplyConflict> {
-  checkFields(options, shapes.apply, "apply options", isCondition);
+  client.checkOptions("apply", options);
   if (typeof prefix !== "string") throw wrongType("prefix", "a string", prefix);
   const { dryRun = false, allowEmpty = false, allowAnyPrefix = false } = options;
   if (!allowAnyPrefix && (prefix === "" || lacksSeparator(prefix))) {
@@ -89,8 +89,7 @@ export async function applyObject(
   const puts = putsOf(prefix, values);
   if (puts.length === 0 && !allowEmpty)
     throw invalidCall("Cannot apply: the object has no values; the option allowEmpty deletes the whole prefix");
-  const requestId = options.requestId === undefined ? null : parseRequestId(options.requestId);
-  if (requestId === null && options.requestId !== undefined) throw invalidCall("Cannot apply: requestId is malformed");
+  const requestId = requestIdOf(options, "apply");
   const start = bytesOf(prefix);
   const request = { prefix: start, puts, dryRun, requestId, ifRevision: checkedRevision(options.ifRevision) };
   const outcome = await applyKeys({ store: client, clock }, request, options);
@@ -159,8 +158,8 @@ async function undoRevision(
   { prefix, revision }: { readonly prefix: string; readonly revision: number },
   options: CallOptions,
 ): Promise<{ readonly skipped: readonly Uint8Array[]; readonly revisions: number }> {
-  checkFields(options, shapes.call, "undo options", isCondition);
-  const limits = { timeoutMs: options.timeoutMs, signal: options.signal };
+  client.checkOptions("undo", options);
+  const limits = new HistoryPin().add({ timeoutMs: options.timeoutMs, signal: options.signal });
   const store: Pick<KeyStore, "scan"> = {
     scan: (selection, read) => client.scan(selection, { ...read, ...limits }),
   };

@@ -6,7 +6,8 @@ import type { Json, QueryInput } from "../../api/types.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { bytesOfJson } from "../../lib/key_text.ts";
 import { momentText } from "../../lib/moment.ts";
-import { checkedLimit, checkedRevision, checkFields, shapes, typeName } from "../arguments.ts";
+import { checkedLimit, checkedRevision, typeName, unknownFieldError } from "../arguments.ts";
+import type { OptionCheck } from "../options.ts";
 import type { CallOptions, HistoryOptions, RangeHistoryOptions, WatchSelection } from "../calls.ts";
 import type { HttpClient } from "../http/client.ts";
 import { keyHistory, rangeHistory, revisionAt } from "../http/kv_requests.ts";
@@ -43,6 +44,7 @@ export interface RangeHistoryPage {
 }
 
 export interface HistoryPorts {
+  readonly checkOptions: OptionCheck;
   readonly run: <T>(operation: Operation<T>, options: CallOptions) => Promise<T>;
   readonly overHttp: <T>(options: CallOptions, read: (http: HttpClient) => Promise<T>) => Promise<T>;
   readonly wallTime: () => number;
@@ -55,8 +57,9 @@ export async function readHistory(
   options: HistoryOptions & RangeHistoryOptions,
 ): Promise<HistoryPage | RangeHistoryPage> {
   if (isSelection(selected)) {
+    ports.checkOptions("rangeHistory", options, "history");
     // The command calls `at` --until. Ignoring that name would list newer revisions.
-    checkFields(options, shapes.rangeHistory, "history options", (name) => name === "until");
+    if ("until" in options) throw unknownFieldError("history options", "until", "did you mean at?");
     if ((options.skip ?? 0) !== 0 && (options.below ?? null) === null)
       throw invalidCall("Cannot read the history: skip needs below, as in the previous page's next");
     const range = rangeToWatch(selected);
@@ -66,7 +69,7 @@ export async function readHistory(
       return rangePageOf(await rangeHistory(http, { ...query, ...range, skip, values: options.values }));
     });
   }
-  checkFields(options, shapes.history, "history options");
+  ports.checkOptions("history", options);
   const { consistency = "linearizable", times, author, after, since, at } = options;
   const key = bytesOf(selected);
   const page = { key, below: checkedRevision(options.below), limit: checkedLimit(options.limit) };

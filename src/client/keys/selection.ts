@@ -2,7 +2,7 @@
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import type { KeyRange } from "../../wire/mod.ts";
 import { bytesOf, type Bytes } from "./key_value.ts";
-import { checkFields, isAnyField } from "../arguments.ts";
+import { checkFields, noOtherFields } from "../arguments.ts";
 import { invalidCall } from "../outcomes.ts";
 
 /** The keys with a prefix, or the keys with `start` ≤ key < `end`; `{}` is every key. */
@@ -16,12 +16,10 @@ const watchShape = { ...shape, key: "checked" } as const;
 
 /** The range of a selection, in which unset fields do not restrict. Throws INVALID_REQUEST if it is malformed. */
 export function rangeOf(selection: Selection): KeyRange {
-  checkFields(
-    selection,
-    shape,
-    "selection",
-    (name) => name === "search" || (name === "key" && !Object.keys(shape).some((own) => own in selection)),
-  );
+  checkFields(selection, shape, "selection", {
+    isRestriction: (name) =>
+      name === "search" || (name === "key" && !Object.keys(shape).some((own) => own in selection)),
+  });
 
   const { prefix, start, end }: { readonly [Field in keyof typeof shape]?: Bytes | undefined } = selection;
   const hasBounds = start !== undefined || end !== undefined;
@@ -35,7 +33,7 @@ export function rangeOf(selection: Selection): KeyRange {
 
 /** Like {@link rangeOf}, but an unknown, unset or empty field is an error too: it would widen the range that is deleted. */
 export function rangeToDelete(selection: Selection): KeyRange {
-  checkFields(selection, shape, "selection", isAnyField);
+  checkFields(selection, shape, "selection", noOtherFields);
   const range = rangeOf(selection);
   if (selection.prefix !== undefined) return range;
   if ("prefix" in selection && selection.start === undefined && selection.end === undefined)

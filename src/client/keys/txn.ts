@@ -26,7 +26,8 @@ import { bytesOf, type Bytes, type KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation, rangeOperation } from "./operations.ts";
 import type { RangePage } from "./operations.ts";
 import { rangeOf, rangeToDelete, type Selection } from "./selection.ts";
-import { checkFields, isAnyField, isCondition, onlyField, type Shape } from "../arguments.ts";
+import { checkFields, noOtherFields, onlyField, type Shape } from "../arguments.ts";
+import type { OptionCheck } from "../options.ts";
 
 /** What a key is compared with. A key that does not exist has no value, and 0 for each number. */
 type ComparisonOperand =
@@ -84,7 +85,7 @@ export interface TxnOutcome {
 /** Throws a {@link NotAppliedError} if the transaction is invalid. */
 export function txnOperation(txn: Txn, { large = false }: SizeOptions = {}): Operation<TxnOutcome> {
   // Another list, such as etcd's `compare`, holds conditions or steps.
-  checkFields(txn, txnShape, "transaction", (name, value) => Array.isArray(value) || isCondition(name, value));
+  checkFields(txn, txnShape, "transaction", { isRestriction: (_, value) => Array.isArray(value) });
   const stepsOf = (steps: readonly TxnStep[] = []): readonly Step[] => steps.map((step) => stepOf(step, large));
   const branches = { then: stepsOf(txn.then), else: stepsOf(txn.else) };
   const compare = (txn.if ?? []).map(comparisonOf);
@@ -113,6 +114,12 @@ export function txnOperation(txn: Txn, { large = false }: SizeOptions = {}): Ope
       return { succeeded, revision, results: operations.map((result, at) => resultOf(steps[at], result)) };
     },
   };
+}
+
+/** Rejects an option such as `dryRun` inside a transaction that {@link txnOperation} has accepted. */
+export function checkMisplacedOptions(txn: Txn, check: OptionCheck): void {
+  check("argument", { ...txn, if: undefined }, "transaction");
+  for (const step of [...(txn.then ?? []), ...(txn.else ?? [])]) check("argument", step, "transaction step");
 }
 
 /** A step and its command or query, which also decodes the result. */
@@ -146,7 +153,7 @@ function encodeLarge(txn: Parameters<typeof encodeLargeTxn>[0]): Uint8Array {
 }
 
 function stepOf(step: TxnStep, large: boolean): Step {
-  checkFields(step, stepShape, "transaction step", (name, value) => name === "ttlMs" || isCondition(name, value));
+  checkFields(step, stepShape, "transaction step", { isRestriction: (name) => name === "ttlMs" });
   onlyField(step, stepKinds, "transaction step");
   if ("put" in step) {
     const { lease = 0 } = step;
@@ -178,7 +185,7 @@ function bytesOfSteps(steps: readonly Step[]): Uint8Array {
 }
 
 function comparisonOf(condition: TxnCondition): Comparison {
-  checkFields(condition, conditionShape, "condition", isAnyField);
+  checkFields(condition, conditionShape, "condition", noOtherFields);
   onlyField(condition, ["key", "every"], "condition");
   onlyField(condition, Object.keys(targets), "condition");
   if ("exists" in condition && (typeof condition.exists !== "boolean" || "is" in condition))

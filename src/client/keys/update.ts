@@ -1,8 +1,9 @@
 /** Read-modify-write by compare-and-set, and the arithmetic of counters. */
 import { assert } from "../../lib/assert.ts";
-import { isLargeValue } from "../../wire/mod.ts";
-import { checkFields, isCondition, shapes } from "../arguments.ts";
-import type { CallOptions } from "../calls.ts";
+import { featureLevels, isLargeValue, type RequestId } from "../../wire/mod.ts";
+import type { CallOptions, OperationRunner, RepeatOptions } from "../calls.ts";
+import { followingId, requestIdOf } from "../repeats.ts";
+import { incrementOperation } from "./increment.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { conflictPauseMs } from "../retry.ts";
 import type { ConnectionState } from "../rpc/router.ts";
@@ -15,6 +16,9 @@ import { pause, unlessAborted } from "../../lib/sleep.ts";
 
 /** Computes the text to store (null: leave the key unchanged) and the result of the update. */
 type Change<T> = (found: KeyValue | null) => Promise<{ readonly text: string | null; readonly value: T }>;
+
+/** One round of a compare-and-set loop. Returns null after a conflict. `limits` gives the options of a write. */
+type Attempt<T> = (found: KeyValue | null, limits: () => CallOptions) => Promise<{ readonly value: T } | null>;
 
 interface Increment {
   readonly by: number | bigint;
@@ -36,7 +40,7 @@ export class Updater {
   private readonly bursts = new Map<string, IncrementBatch>();
 
   constructor(
-    private readonly store: KeyStore,
+    private readonly store: KeyStore & OperationRunner,
     private readonly platform: Platform,
     private readonly timeoutMs: number,
     private readonly closing: AbortSignal,
@@ -45,13 +49,17 @@ export class Updater {
 
   /** Repeats `change` until its write meets no conflict. The key keeps its lease. */
   async update<T>(key: Uint8Array, change: Change<T>, options: CallOptions): Promise<T> {
-    checkFields(options, shapes.call, "update options", isCondition);
+    this.store.checkOptions("update", options);
+    return this.enqueue(key, this.replacing(key, change, options), options);
+  }
+
+  private async enqueue<T>(key: Uint8Array, attempt: Attempt<T>, options: CallOptions): Promise<T> {
     const { timeoutMs = this.timeoutMs, signal } = options;
     const deadline = this.platform.clock.now() + timeoutMs;
     const name = percentEncode(key);
     const previous = this.queues.get(name) ?? Promise.resolve();
     const done = pause(this.platform.clock, timeoutMs, { signal, until: previous, closing: this.closing }).then(() =>
-      this.run(key, change, deadline, signal),
+      this.run(key, attempt, deadline, signal),
     );
     const settled = done.catch(() => undefined);
     this.queues.set(name, settled);
@@ -61,9 +69,10 @@ export class Updater {
   }
 
   /** Adds to a counter. Waiting increments share one write; a commit for each would make a burst time out. */
-  async add(key: Uint8Array, increment: Increment, options: CallOptions): Promise<number | bigint> {
-    checkFields(options, shapes.call, "incr options", isCondition);
-    const isShared = options.timeoutMs === undefined && options.signal === undefined;
+  async add(key: Uint8Array, increment: Increment, options: CallOptions & RepeatOptions): Promise<number | bigint> {
+    this.store.checkOptions("incr", options);
+    const id = requestIdOf(options, `add to ${displayKey(key)}`);
+    const isShared = id === null && options.timeoutMs === undefined && options.signal === undefined;
     const name = percentEncode(key);
     let batch = isShared ? this.bursts.get(name) : undefined;
     if (batch === undefined) {
@@ -71,11 +80,15 @@ export class Updater {
       const close = (): void => {
         if (this.bursts.get(name)?.increments === increments) this.bursts.delete(name);
       };
-      const change: Change<readonly Sum[]> = (found) => {
+      const together = this.replacing(key, (found) => sumsOf(key, found, increments), options);
+      const alone = this.repeatable(key, increment, id, options);
+      const attempt: Attempt<readonly Sum[]> = (found, limits) => {
         close();
-        return sumsOf(key, found, increments);
+        // Compatibility (0.2.0): below that level, a node may be unable to read the fingerprint.
+        const isRepeatable = id !== null || (increments.length === 1 && this.router.level >= featureLevels.origins);
+        return (isRepeatable ? alone : together)(found, limits);
       };
-      batch = { increments, sums: this.update(key, change, options).finally(close) };
+      batch = { increments, sums: this.enqueue(key, attempt, options).finally(close) };
       if (isShared) this.bursts.set(name, batch);
     }
     const at = batch.increments.push(increment) - 1;
@@ -85,7 +98,43 @@ export class Updater {
     return sum.value;
   }
 
-  private async run<T>(key: Uint8Array, change: Change<T>, deadline: number, signal?: AbortSignal): Promise<T> {
+  private replacing<T>(key: Uint8Array, change: Change<T>, { signal }: CallOptions): Attempt<T> {
+    return async (found, limits) => {
+      const { text, value } = await unlessAborted(change(found), signal);
+      const isDone = text === null || (await replace(this.store, { key, found, value: text }, limits())) !== null;
+      return isDone ? { value } : null;
+    };
+  }
+
+  /** One increment under a sequence of request ids, which starts with `first` if the program has given an id. */
+  private repeatable(
+    key: Uint8Array,
+    increment: Increment,
+    first: RequestId | null,
+    { signal }: CallOptions,
+  ): Attempt<readonly Sum[]> {
+    const { by } = increment;
+    let id = first;
+    return async (found, limits) => {
+      const { text, value: sums } = await unlessAborted(sumsOf(key, found, [increment]), signal);
+      // With an id, an earlier call may have written a sum although none is possible now.
+      if (text === null && id === null) return { value: sums };
+      const outcome = await this.store
+        .run(incrementOperation({ key, by, found, text, id }), limits())
+        .catch((error: unknown) => {
+          if (isOtherHistory(error)) return null;
+          throw error;
+        });
+      if (outcome === null) return null;
+      if (typeof outcome === "bigint")
+        return { value: [{ status: "fulfilled", value: typeof by === "bigint" ? outcome : Number(outcome) }] };
+      if (outcome === "no_sum" && text === null) return { value: sums };
+      id &&= followingId(id);
+      return null;
+    };
+  }
+
+  private async run<T>(key: Uint8Array, attempt: Attempt<T>, deadline: number, signal?: AbortSignal): Promise<T> {
     const limits = (): CallOptions => {
       const timeoutMs = deadline - this.platform.clock.now();
       if (timeoutMs > 0) return { timeoutMs, signal };
@@ -96,13 +145,11 @@ export class Updater {
         `Cannot update ${displayKey(key)}: timed out before a write without conflict`,
       );
     };
-    let pin = new HistoryPin();
-    for (let conflicts = 1; ; conflicts++) {
-      pin = pin.successor();
+    for (let conflicts = 1, previous = new HistoryPin(); ; conflicts++) {
+      const pin = (previous = previous.successor());
       const found = await this.store.get(key, pin.add(limits()));
-      const { text, value } = await unlessAborted(change(found), signal);
-      if (text === null || (await replace(this.store, { key, found, value: text }, pin.add(limits()))) !== null)
-        return value;
+      const done = await attempt(found, () => pin.add(limits()));
+      if (done !== null) return done.value;
       await pause(this.platform.clock, conflictPauseMs(conflicts, this.platform), { signal, closing: this.closing });
     }
   }

@@ -1,5 +1,4 @@
 /** Leader election among clients: a lock whose holder publishes a value that other clients can observe. */
-import { checkFields, shapes } from "../arguments.ts";
 import type { CallOptions, ReadOptions } from "../calls.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { bytesOf, type KeyValue } from "../keys/key_value.ts";
@@ -35,14 +34,14 @@ export class Election {
     value: string,
     options: Pick<LockOptions, "ttlMs" | "timeoutMs" | "signal" | "onWaiting"> = {},
   ): Promise<Lock> {
-    checkFields(options, shapes.campaign, "campaign options");
+    this.client.checkOptions("campaign", options);
     const { ttlMs, timeoutMs, signal, onWaiting } = options;
     return this.client.lock(this.name, { ttlMs, timeoutMs, signal, onWaiting, value: bytesOf(value, "value") });
   }
 
   /** The current leader; null if there is no candidate. */
   async leader(options: CallOptions = {}): Promise<Leader | null> {
-    checkFields(options, shapes.get, "leader options");
+    this.client.checkOptions("get", options, "leader");
     const { timeoutMs, signal, consistency, revision }: ReadOptions = options;
     const candidates: KeyValue[] = [];
     for await (const item of this.client.scan({ prefix: this.prefix }, { timeoutMs, signal, consistency, revision }))
@@ -53,7 +52,7 @@ export class Election {
   /** Yields the current leader, and then every change of leader. */
   observe(options: Pick<CallOptions, "signal"> = {}): AsyncGenerator<Leader | null, void, void> {
     return withDeferredError(() => {
-      checkFields(options, shapes.observe, "observe options");
+      this.client.checkOptions("observe", options);
       return stoppable({ signal: options.signal }, (signal) => leadersOf(mirror(this.client, this.prefix, signal)));
     });
   }

@@ -1,9 +1,11 @@
 /** The client library's lease API, with automatic renewal. */
 import { nextStart } from "../../lib/key_order.ts";
 import { leasesPageMax, type GrantedLease, type LeaseView } from "../../wire/mod.ts";
-import type { CallOptions, DeleteResult } from "../calls.ts";
+import type { CallOptions, DeleteResult, RepeatOptions } from "../calls.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
+import type { OptionCheck } from "../options.ts";
 import { invalidCall } from "../outcomes.ts";
+import { underRequestId } from "../repeats.ts";
 import {
   grantOperation,
   leaseQueryOperation,
@@ -12,12 +14,11 @@ import {
   revokeOperation,
 } from "./operations.ts";
 import { ignoreOutage, type LeaseSession, type LeaseSessions } from "./session.ts";
-import { checkFields, isCondition, shapes } from "../arguments.ts";
 import { onAbort } from "../../lib/signals.ts";
 import { hideFields } from "../../lib/hidden_fields.ts";
 
 /** The options of a new lease. */
-export interface GrantOptions extends CallOptions {
+export interface GrantOptions extends CallOptions, RepeatOptions {
   /** How long the lease lasts unless it is renewed, in milliseconds: from 1000 to ten years. */
   readonly ttlMs: number;
   /** An explicit id; the call rejects with `LEASE_EXISTS` if it is in use. Default: a new id chosen by the store. */
@@ -58,26 +59,32 @@ export interface KeepAliveCallOptions extends CallOptions {
 
 /** The methods of {@link Client.lease}. */
 export class ClientLeases {
-  constructor(private readonly sessions: LeaseSessions) {
+  constructor(
+    private readonly sessions: LeaseSessions,
+    private readonly checkOptions: OptionCheck,
+  ) {
     hideFields(this);
   }
 
   /** Grants a lease. Attach keys with the `lease` option of {@link Client.put}. */
   async grant(options: GrantOptions): Promise<GrantedLease> {
-    checkFields(options, shapes.grant, "grant options");
+    this.checkOptions("grant", options);
     const { ttlMs, id } = options;
-    return this.sessions.client.run(grantOperation(ttlMs, id === undefined ? 0 : checkedId(id)), options);
+    const operation = grantOperation(ttlMs, id === undefined ? 0 : checkedId(id));
+    return this.sessions.client.run(underRequestId(operation, options), options);
   }
 
   /** Resets the lease's TTL once. Rejects with `LEASE_NOT_FOUND` if the lease does not exist. */
-  async renew(id: number, options: CallOptions = {}): Promise<GrantedLease> {
-    return this.sessions.client.run(renewOperation(checkedId(id)), options);
+  async renew(id: number, options: CallOptions & RepeatOptions = {}): Promise<GrantedLease> {
+    this.checkOptions("renew", options);
+    return this.sessions.client.run(underRequestId(renewOperation(checkedId(id)), options), options);
   }
 
   /** Revokes the lease and deletes its keys in one revision. Rejects with `LEASE_NOT_FOUND` if it does not exist. */
-  async revoke(id: number, options: CallOptions = {}): Promise<DeleteResult> {
-    checkFields(options, shapes.call, "revoke options", isCondition);
-    const { revision, changed } = await this.sessions.client.run(revokeOperation(checkedId(id)), options);
+  async revoke(id: number, options: CallOptions & RepeatOptions = {}): Promise<DeleteResult> {
+    this.checkOptions("revoke", options);
+    const operation = underRequestId(revokeOperation(checkedId(id)), options);
+    const { revision, changed } = await this.sessions.client.run(operation, options);
     return { ok: true, revision, deleted: changed };
   }
 
@@ -86,7 +93,7 @@ export class ClientLeases {
     id: number,
     options: CallOptions & { readonly start?: Bytes | undefined; readonly limit?: number | undefined } = {},
   ): Promise<LeasePage | null> {
-    checkFields(options, shapes.timeToLive, "timeToLive options");
+    this.checkOptions("timeToLive", options);
     const { start = "", limit = leasesPageMax } = options;
     const query = { id: checkedId(id), start: bytesOf(start), limit: checkedLimit(limit) };
     const { lease, keys, more } = await this.sessions.client.run(leaseQueryOperation(query), options);
@@ -98,7 +105,7 @@ export class ClientLeases {
   async list(
     options: CallOptions & { readonly after?: number | undefined; readonly limit?: number | undefined } = {},
   ): Promise<LeasesPage> {
-    checkFields(options, shapes.leases, "list options");
+    this.checkOptions("leases", options, "list");
     const { after = 0, limit = leasesPageMax } = options;
     const query = { after, limit: checkedLimit(limit) };
     const { count, leases, more } = await this.sessions.client.run(leasesQueryOperation(query), options);
@@ -111,7 +118,7 @@ export class ClientLeases {
    * renewal.
    */
   async keepAlive(id: number, options: KeepAliveCallOptions = {}): Promise<KeptLease> {
-    checkFields(options, shapes.keepAlive, "keepAlive options");
+    this.checkOptions("keepAlive", options);
     const terms = { code: "LEASE_LOST", action: `keep lease ${id}`, outlivesClient: true } as const;
     const session = await this.sessions.start(renewOperation(checkedId(id)), terms, options);
     const { signal, onRenewed } = options;
@@ -127,7 +134,7 @@ export class ClientLeases {
       session.stop(); // the program gets no handle with which it could stop the renewals
       throw error;
     }
-    return new KeptLease(session);
+    return new KeptLease(session, this.checkOptions);
   }
 }
 
@@ -139,7 +146,10 @@ export class KeptLease {
   readonly ttlMs: number;
 
   /** Programs call {@link ClientLeases.keepAlive}. */
-  constructor(private readonly session: LeaseSession) {
+  constructor(
+    private readonly session: LeaseSession,
+    private readonly checkOptions: OptionCheck,
+  ) {
     this.id = session.lease.id;
     this.ttlMs = session.lease.ttlMs;
     hideFields<KeptLease>(this, ["id", "ttlMs"]);
@@ -164,7 +174,8 @@ export class KeptLease {
   }
 
   /** Stops renewing, revokes the lease and deletes its keys. Also succeeds if the lease has already ended. */
-  revoke(options: CallOptions = {}): Promise<void> {
+  async revoke(options: CallOptions = {}): Promise<void> {
+    this.checkOptions("plainWrite", options, "revoke");
     return this.session.revoke(options);
   }
 

@@ -117,9 +117,9 @@ export class Frame implements RouteWaiter {
    */
   encode(writer: ByteWriter): number {
     const { kept, calls } = this;
-    const { once } = this.first;
+    const fingerprint = calls.length === 1 ? (this.first.once?.fingerprint ?? null) : null;
     // The node fills in the owner.
-    const id = this.id && once ? { ...this.id, origin: { fingerprint: once.fingerprint, owner: 0 } } : this.id;
+    const id = this.id && fingerprint !== null ? { ...this.id, origin: { fingerprint, owner: 0 } } : this.id;
     if (id !== null && kept !== null) {
       writeOnce(writer, { ...id, commands: kept });
       return 1;

@@ -165,8 +165,9 @@ export class CallPipeline {
       const call = this.queue.shift();
       if (call === undefined) break;
       if (call.phase === "ended") continue;
-      const { kind, consistency } = call.operation;
-      const bytes = kind === "read" ? Math.max(call.operation.bytes, this.responseBytes) : call.operation.bytes;
+      const { kind, consistency, once } = call.operation;
+      const bytesMin = kind === "read" ? this.responseBytes : once?.id ? frameBytesMax : 0;
+      const bytes = Math.max(call.operation.bytes, bytesMin);
       const frameKey = kind === "write" ? kind : consistency;
       let frame = open.get(frameKey);
       if (frame?.hasRoomFor(bytes) !== true) {
@@ -403,9 +404,13 @@ function interruptedWrite({ operation, frame }: Call, why: string, cause?: unkno
   });
 }
 
-/** Tells the caller of a repeatable write how to learn its outcome. */
-function withRequestId(error: ProaError, { operation, frame }: Call): ProaError {
-  if (operation.once === undefined || error.code !== "OUTCOME_UNKNOWN" || !frame?.id) return error;
+/**
+ * Tells the caller of a write how to learn its outcome. An id that covers a batch cannot repeat one call of the batch. A
+ * pinned write is one step of a longer call, which can be repeated only if it says so.
+ */
+function withRequestId(error: ProaError, { operation, frame, pin }: Call): ProaError {
+  if (error.code !== "OUTCOME_UNKNOWN" || !frame?.id || frame.calls.length > 1) return error;
+  if (pin !== null && operation.once === undefined) return error;
   const requestId = requestIdText(frame.id);
   return error.with({
     requestId,

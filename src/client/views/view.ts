@@ -1,6 +1,6 @@
 /** A typed view of the keys under a prefix. */
-import { checkFields, shapes, wrongType } from "../arguments.ts";
-import type { CallOptions, ConditionFailed, DeleteResult, ReadOptions, WriteResult } from "../calls.ts";
+import { wrongType } from "../arguments.ts";
+import type { CallOptions, ConditionFailed, DeleteResult, ReadOptions, RepeatOptions, WriteResult } from "../calls.ts";
 import {
   type Applier,
   type ApplyConflict,
@@ -133,7 +133,7 @@ export class View<Output, Input = Output> {
   }
 
   /** Adds to a counter as `client.incr` does. The view's schema validates the sum before it is written. */
-  async incr(key: string, by = 1, options: CallOptions = {}): Promise<number> {
+  async incr(key: string, by = 1, options: CallOptions & RepeatOptions = {}): Promise<number> {
     if (!Number.isSafeInteger(by)) throw wrongType("increment", "an integer", by);
     const full = bytesOf(this.full(key));
     const check = (text: string): Promise<Output> => this.codec.decode({ key: full, text });
@@ -142,7 +142,7 @@ export class View<Output, Input = Output> {
 
   /** All entries in key order, read at one revision. */
   async *entries(options: ReadOptions = {}): AsyncGenerator<Entry<Output>, void, void> {
-    checkFields(options, shapes.get, "entries options");
+    this.client.store.checkOptions("get", options, "entries");
     const { timeoutMs, signal, consistency, revision, at } = options;
     const items = this.client.store.scan({ prefix: this.base }, { timeoutMs, signal, consistency, revision, at });
     for await (const item of items) yield await unlessAborted(this.entryOf(item), signal);
@@ -154,7 +154,7 @@ export class View<Output, Input = Output> {
    */
   follow(options: FollowOptions = {}): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
     return withDeferredError(() => {
-      checkFields(options, shapes.follow, "follow options");
+      this.client.store.checkOptions("follow", options);
       const { store, closing } = this.client;
       return stoppable({ signal: options.signal, closing }, (signal) =>
         this.statesOf(mirrorEvents(store, { prefix: this.base }, signal), options, signal),

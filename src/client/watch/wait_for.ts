@@ -4,7 +4,7 @@ import { compareBytes } from "../../lib/key_order.ts";
 import { displayKey } from "../../lib/key_text.ts";
 import { anySignal } from "../../lib/signals.ts";
 import { pause } from "../../lib/sleep.ts";
-import { checkFields, isAnyField } from "../arguments.ts";
+import { checkFields, noOtherFields } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
 import { type Bytes, bytesOf, type KeyValue } from "../keys/key_value.ts";
@@ -106,7 +106,7 @@ function describeFailure({ problem, tried }: ProaError): string {
 /** The words that follow "waiting for". Throws INVALID_REQUEST if the condition is malformed. */
 export function describeCondition(condition: WaitCondition): string {
   const shape = { key: "checked", prefix: "checked", value: "checked", count: "number", gone: "boolean" } as const;
-  checkFields(condition, shape, "condition", isAnyField);
+  checkFields(condition, shape, "condition", noOtherFields);
   const { key, prefix, value, count, gone = false } = condition;
   const invalid = (reason: string): Error => invalidCall(`Cannot wait: ${reason}`);
   if ((key === undefined) === (prefix === undefined)) throw invalid("specify either a key or a prefix");

@@ -15,6 +15,7 @@ import type { ReplicaStatus } from "../../driver/mod.ts";
 import type { ReplicaAdmin } from "./admin.ts";
 import type { AdminOptions, Members, Replica } from "./types.ts";
 import type { StateAccess } from "./state_access.ts";
+import { checkWriteOptions } from "./write_options.ts";
 import { hideFields } from "../../lib/hidden_fields.ts";
 
 /** How long a stopping replica waits for its pending requests. */
@@ -48,7 +49,7 @@ export class RunningReplica implements Replica {
 
   propose(command: unknown, options: ProposeOptions = noOptions): Promise<Outcome> {
     return new Promise((resolve) => {
-      if (options !== noOptions) checkOptionNames(options, ["requestId", "timeoutMs"]);
+      if (options !== noOptions) checkWriteOptions(options, ["requestId", "timeoutMs"]);
       this.node.propose(command, options, resolve);
     });
   }
@@ -148,7 +149,7 @@ export class RunningReplica implements Replica {
   }
 
   private deadlineOf(options: AdminOptions): number {
-    checkOptionNames(options, ["timeoutMs"]);
+    checkWriteOptions(options, ["timeoutMs"]);
     return this.node.deadlineOf(options);
   }
 

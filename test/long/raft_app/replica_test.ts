@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { startNode } from "../../../src/mod.ts";
-import type { Leadership } from "../../../src/raft_library.ts";
+import { type Leadership, recoverReplica, restoreReplica } from "../../../src/raft_library.ts";
 import { variants } from "../../helpers/all_setups.ts";
 import { until } from "../../helpers/until.ts";
 import { Journal } from "../../raft_app/journal.ts";
@@ -105,6 +105,19 @@ test("misspelled options of a request are rejected, and other fields are ignored
     const replica = await start(1, { serviceName: "jobs" } as object);
     const misspelled: object = { timeout: 1 };
     expect(await errorOf(replica.propose("a", { requestID: "a" } as object))).toContain("did you mean requestId?");
+    const writes = [
+      (options) => replica.propose("a", options),
+      (options) => replica.addLearner("9,127.0.0.1:9", options),
+      (options) => replica.promote(9, options),
+      (options) => replica.remove(replica.id, options),
+      (options) => replica.transferLeadership(undefined, options),
+      (options) => restoreReplica({ file: "file", id: 1, servers: "1,127.0.0.1:9", data: "data", ...options }),
+      (options) => recoverReplica({ data: "data", ...options }),
+    ];
+    for (const write of writes) {
+      for (const name of ["dryRun", "plan", "ifRevision"])
+        expect(await errorOf(write({ [name]: true }))).toContain(`"${name}"; this call does not support it`);
+    }
     expect(await errorOf(replica.read(0, misspelled))).toContain('Unknown option "timeout"');
     expect(await errorOf(replica.transferLeadership(1, misspelled))).toContain('Unknown option "timeout"');
     expect(await errorOf(replica.promote(1, misspelled))).toContain('Unknown option "timeout"');

@@ -1,0 +1,280 @@
+/**
+ * The table of the library's options. Programs pass one object to several calls, so a call accepts options that it does not
+ * take. It rejects such an option if ignoring the value would change what the call does, or where.
+ */
+import { readClientEndpoint } from "../api/endpoints.ts";
+import { checkFields, type FieldType, hasType, type Shape, unknownFieldError } from "./arguments.ts";
+import type { ConnectOptions } from "./calls.ts";
+
+/** What an option can change about a call. */
+type Aspect =
+  /** The cluster that the call reaches, and the user that it runs as. */
+  | "connection"
+  | "space"
+  /** Whether a write takes effect. */
+  | "write"
+  /** The lease of the keys that a call puts. */
+  | "lease"
+  /** When the keys or tokens that a call creates expire. */
+  | "lifetime"
+  /** Which keys or revisions a write covers. */
+  | "scope"
+  /** Whether a call waits for a lock. */
+  | "wait";
+
+interface Option {
+  readonly type: FieldType;
+  /** Without it, every call may ignore the option. */
+  readonly changes?: Aspect;
+  /** The value that asks for nothing. For a boolean, the default is false. */
+  readonly neutral?: unknown;
+}
+
+export const optionTable = {
+  timeoutMs: { type: "number" },
+  signal: { type: "signal" },
+
+  endpoints: { type: "array", changes: "connection" },
+  tls: { type: "object", changes: "connection" },
+  credentials: { type: "object", changes: "connection" },
+  context: { type: "string", changes: "connection" },
+  space: { type: "string", changes: "space" },
+  env: { type: "object" },
+  repeatUnknown: { type: "boolean" },
+  ca: { type: "checked" },
+  cert: { type: "checked" },
+  key: { type: "checked" },
+  mode: { type: "checked" },
+  clientCertificates: { type: "checked" },
+
+  dryRun: { type: "boolean", changes: "write" },
+  plan: { type: "boolean", changes: "write" },
+  ifAbsent: { type: "boolean", changes: "write" },
+  ifRevision: { type: "number", changes: "write" },
+  requestId: { type: "string", changes: "write" },
+  lease: { type: "number", changes: "lease", neutral: 0 },
+  ttlMs: { type: "number", changes: "lifetime" },
+  wait: { type: "boolean", changes: "wait", neutral: true },
+  // These lift a limit, so a call that ignores them fails at that limit.
+  large: { type: "boolean" },
+  allowEmpty: { type: "boolean" },
+  allowAnyPrefix: { type: "boolean" },
+
+  revision: { type: "number", changes: "scope" },
+  at: { type: "checked", changes: "scope" },
+  search: { type: "checked", changes: "scope" },
+  since: { type: "checked", changes: "scope" },
+  after: { type: "number", changes: "scope" },
+  below: { type: "number", changes: "scope" },
+  from: { type: "number", changes: "scope" },
+  author: { type: "string", changes: "scope" },
+  only: { type: ["put", "delete"], changes: "scope" },
+  // These shape the pages and events of a read, and select no keys.
+  consistency: { type: ["linearizable", "lease", "stale"] },
+  limit: { type: "number" },
+  skip: { type: "number" },
+  start: { type: "checked" },
+  keysOnly: { type: "boolean" },
+  times: { type: "boolean" },
+  values: { type: "boolean" },
+  initial: { type: "boolean" },
+  previous: { type: "boolean" },
+  progress: { type: "boolean" },
+  shared: { type: "boolean" },
+
+  id: { type: "number" },
+  name: { type: "string" },
+  holders: { type: "number" },
+  value: { type: "checked" },
+  command: { type: "string" },
+
+  onConnectionChange: { type: "function" },
+  onLevelRaised: { type: "function" },
+  onRenewed: { type: "function" },
+  onWaiting: { type: "function" },
+  onChange: { type: "function" },
+  onInvalid: { type: "function" },
+  onUndoFailed: { type: "function" },
+} as const satisfies Readonly<Record<string, Option>>;
+
+type OptionName = keyof typeof optionTable;
+
+interface CallRules {
+  /** The options whose types and spellings are checked. */
+  readonly takes: readonly OptionName[];
+  /** Options that the call honours without those checks, because it has accepted any similar field since an earlier release. */
+  readonly alsoTakes?: readonly OptionName[];
+  /** The call rejects the other options that change one of these. */
+  readonly aspects: readonly Aspect[];
+  /** Replaces the neutral values of the table. */
+  readonly neutral?: Readonly<Record<string, unknown>>;
+}
+
+const limits = ["timeoutMs", "signal"] as const;
+const past = [...limits, "consistency", "revision", "at"] as const;
+const history = [...limits, "consistency", "below", "limit", "after", "since", "at", "author"] as const;
+const lock = [...limits, "ttlMs", "holders", "value", "command", "onRenewed", "onWaiting"] as const;
+const repeatable = ["requestId"] as const;
+
+const reading = ["connection", "space"] as const;
+const writing = [...reading, "write"] as const;
+const putting = [...writing, "lease", "lifetime"] as const;
+const locking = [...putting, "wait"] as const;
+
+const callTable = {
+  connect: {
+    takes: [
+      "endpoints",
+      "tls",
+      "credentials",
+      "space",
+      "timeoutMs",
+      "repeatUnknown",
+      "onConnectionChange",
+      "onLevelRaised",
+    ],
+    aspects: [],
+  },
+  tls: { takes: ["ca", "cert", "key", "mode", "clientCertificates"], aspects: [] },
+
+  read: { takes: limits, aspects: reading },
+  get: { takes: past, aspects: reading },
+  range: { takes: [...past, "limit", "keysOnly", "search"], aspects: reading },
+  history: { takes: [...history, "times"], aspects: reading },
+  rangeHistory: { takes: [...history, "skip", "values"], aspects: reading },
+  watch: { takes: [...limits, "from", "initial", "previous", "only", "progress"], aspects: reading },
+  follow: { takes: ["signal", "onInvalid", "shared"], aspects: reading },
+  observe: { takes: ["signal"], aspects: reading },
+  locks: { takes: [...limits, "name"], aspects: reading },
+  timeToLive: { takes: [...limits, "start", "limit"], aspects: reading },
+  leases: { takes: [...limits, "after", "limit"], aspects: reading },
+  /** Calls that have never checked the types of their options. */
+  plainRead: { takes: [], aspects: reading },
+  plainWrite: { takes: [], aspects: writing },
+  renew: { takes: [], alsoTakes: repeatable, aspects: writing },
+
+  put: {
+    takes: [...limits, "ifAbsent", "ifRevision", "lease", "ttlMs", "large"],
+    alsoTakes: repeatable,
+    aspects: putting,
+  },
+  delete: { takes: [...limits, "ifRevision"], alsoTakes: repeatable, aspects: writing },
+  deleteRange: { takes: limits, alsoTakes: repeatable, aspects: [...writing, "scope"] },
+  // Compatibility (0.1.0): a transaction accepts the `ttlMs` of the lock that guards it.
+  txn: { takes: [...limits, "large"], alsoTakes: repeatable, aspects: [...writing, "lease"] },
+  update: { takes: limits, aspects: putting },
+  incr: { takes: limits, alsoTakes: repeatable, aspects: putting },
+  apply: {
+    takes: [...limits, "dryRun", "ifRevision", "allowEmpty", "allowAnyPrefix", "requestId"],
+    aspects: [...putting, "scope"],
+  },
+  undo: { takes: limits, aspects: [...writing, "scope"] },
+
+  grant: { takes: [...limits, "ttlMs", "id"], alsoTakes: repeatable, aspects: putting },
+  revoke: { takes: limits, alsoTakes: repeatable, aspects: writing },
+  keepAlive: { takes: [...limits, "onRenewed"], aspects: writing },
+  register: { takes: [...limits, "ttlMs", "onChange"], aspects: putting },
+  lock: { takes: lock, aspects: locking },
+  tryLock: { takes: lock, aspects: locking, neutral: { wait: false } },
+  oncePer: { takes: [...lock, "wait", "onUndoFailed"], aspects: locking },
+  campaign: { takes: [...limits, "ttlMs", "onWaiting"], aspects: locking },
+
+  clusterRead: { takes: limits, aspects: ["connection"] },
+  clusterWrite: { takes: limits, aspects: ["connection", "write"] },
+  spaceWrite: { takes: limits, aspects: writing },
+  memberChange: { takes: [...limits, "plan", "dryRun"], aspects: ["connection", "write"] },
+  compact: { takes: limits, aspects: [...writing, "scope"] },
+  signIn: { takes: limits, aspects: ["connection", "lifetime"] },
+  joinToken: { takes: limits, aspects: ["connection", "write", "lifetime"] },
+
+  /** The writes of `proa/raft`, which has no connection and checks the spellings itself. */
+  replicaWrite: { takes: [], aspects: ["write"] },
+  propose: { takes: [], alsoTakes: repeatable, aspects: ["write"] },
+  /** The arguments of a write, in which an option is out of place. */
+  argument: { takes: [], aspects: ["space", "write"] },
+} as const satisfies Readonly<Record<string, CallRules>>;
+
+export type CallKind = keyof typeof callTable;
+
+/** Throws INVALID_REQUEST unless a call of this kind accepts `options`. `what` names the call in the message. */
+export type OptionCheck = (kind: CallKind, options: unknown, what?: string) => void;
+
+/** The check for the calls of a client that was created with the options `own`. */
+export function optionCheckOf(own: object): OptionCheck {
+  const connection = { ...own };
+  return (kind, options, what = kind) => {
+    const shape = shapes[kind];
+    if (shape !== undefined) checkFields(options, shape, `${what} options`, { otherNames: optionTable });
+    const name = ignoredOption(kind, options, connection);
+    if (name === null) return;
+    const isConnection = ["connection", "space"].includes(optionOf(name)?.changes ?? "");
+    const reason = isConnection ? "it differs from the option of connect, so use another client" : unsupportedText;
+    throw unknownFieldError(`${what} options`, name, reason);
+  };
+}
+
+/** Throws INVALID_REQUEST for a wrong type or a misspelling, and for a context that would be ignored. */
+export function checkConnectOptions(options: ConnectOptions): void {
+  const check = optionCheckOf({});
+  check("connect", options);
+  if (options.tls !== undefined) check("tls", options.tls);
+  if ("context" in options && typeof options.context === "string" && options.endpoints === undefined)
+    throw unknownFieldError("connect options", "context", "only connectFromEnv reads contexts");
+}
+
+export const unsupportedText = "this call does not support it, and would do something else without it";
+
+/** The first field of `options` that a call of this kind would have to ignore, although it changes the call. */
+export function ignoredOption(kind: CallKind, options: unknown, connection: Fields = {}): string | null {
+  const call: CallRules = callTable[kind];
+  const fields = options as Fields;
+  for (const name in fields) {
+    const option = optionOf(name);
+    if (option?.changes === undefined || !call.aspects.includes(option.changes)) continue;
+    const isTaken = (known: string): boolean => known === name;
+    if (call.takes.some(isTaken) || call.alsoTakes?.some(isTaken) === true) continue;
+    const value = fields[name];
+    if (value === undefined || value === null) continue;
+    // A value of another type is a field of the program's own, but `dryRun: "true"` still asks for a dry run.
+    if (option.changes !== "write" && !hasType(value, option.type)) continue;
+    const isConnection = option.changes === "connection" || option.changes === "space";
+    const neutral = call.neutral?.[name] ?? option.neutral ?? false;
+    const given = option.type === "boolean" ? Boolean(value) : value;
+    if (isConnection ? !isOwnConnection(name, value, connection) : given !== neutral) return name;
+  }
+  return null;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const shapes: Readonly<Record<string, Shape | undefined>> = Object.fromEntries(
+  Object.entries<CallRules>(callTable)
+    .filter(([, { takes }]) => takes.length > 0)
+    .map(([kind, { takes }]) => [kind, Object.fromEntries(takes.map((name) => [name, optionTable[name].type]))]),
+);
+
+/** Any condition, and any spelling of `dryRun`, counts as known: no program means a field of its own by those. */
+function optionOf(name: string): Option | undefined {
+  if (Object.hasOwn(optionTable, name)) return optionTable[name as OptionName];
+  if (/^if([A-Z_].*)?$/.test(name)) return optionTable.ifRevision;
+  return /^dry[-_]?run$/i.test(name) ? optionTable.dryRun : undefined;
+}
+
+/** Whether the value repeats what the client was created with, as it does if the program passes one object to both. */
+function isOwnConnection(name: string, value: unknown, own: Fields): boolean {
+  if (name === "space") return value === (own[name] ?? "default");
+  if (name === "context") return value === own[name];
+  if (name === "endpoints") {
+    const addresses = new Set(((own[name] ?? []) as readonly unknown[]).map(addressOf));
+    return (value as readonly unknown[]).every((endpoint) => addresses.has(addressOf(endpoint)));
+  }
+  const given = value as Fields;
+  const ownParts = (own[name] ?? {}) as Fields;
+  const parts = name === "tls" ? ["ca", "cert", "key"] : ["user", "password", "token"];
+  return parts.every((part) => given[part] === undefined || given[part] === ownParts[part]);
+}
+
+function addressOf(endpoint: unknown): unknown {
+  const read = typeof endpoint === "string" ? readClientEndpoint(endpoint) : null;
+  return read?.ok === true ? read.endpoint : endpoint;
+}

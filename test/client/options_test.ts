@@ -1,0 +1,278 @@
+/** Gives every option of the library to every writing call. A call honours it, rejects it, or is listed as unaffected. */
+import { expect, test } from "bun:test";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { optionTable } from "../../src/client/options.ts";
+import { connect } from "../../src/connect.ts";
+import { serverOf } from "../../src/sim/world/incarnation.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
+
+const ignore = () => undefined;
+
+/** No value of these changes what a write does to the store, unless the call takes the option. */
+const harmless = {
+  ...{ timeoutMs: 1000, signal: new AbortController().signal, env: {}, repeatUnknown: false },
+  ...{ ca: "x", cert: "x", mode: "x", clientCertificates: "x", key: "x", start: "x" },
+  ...{ large: true, allowEmpty: true, allowAnyPrefix: true, consistency: "stale", limit: 1, skip: 1 },
+  ...{ keysOnly: true, times: true, values: true, initial: true, previous: true, progress: true, shared: true },
+  ...{ id: 77, name: "x", holders: 2, value: "x", command: "x" },
+  ...{ onConnectionChange: ignore, onLevelRaised: ignore, onRenewed: ignore, onWaiting: ignore },
+  ...{ onChange: ignore, onInvalid: ignore, onUndoFailed: ignore },
+};
+const scope = {
+  revision: 2,
+  at: "1h",
+  search: "x",
+  since: "1h",
+  after: 2,
+  below: 2,
+  from: 2,
+  author: "x",
+  only: "put",
+};
+const effective = {
+  ...{ endpoints: ["127.0.0.1:9"], tls: { ca: "x" }, credentials: { token: "x" }, context: "x", space: "staging" },
+  ...{ dryRun: true, plan: true, ifAbsent: true, ifRevision: 1, requestId: "1-a", lease: 1, ttlMs: 5000, wait: false },
+  ...scope,
+};
+
+/** A call that names its keys has no use for a selection, and only a lock waits. */
+const named = [...Object.keys(scope), "wait"];
+/** A call that puts no key has no use for a lease. */
+const noPut = [...named, "lease", "ttlMs"];
+const ranged = ["wait", "lease", "ttlMs"];
+const wholeCluster = [...noPut, "space"];
+const putOptions = ["ifAbsent", "ifRevision", "requestId", "lease", "ttlMs"];
+const applyOptions = ["dryRun", "ifRevision", "requestId"];
+const locking = Object.keys(scope);
+
+/** For each call: the call, the options that it honours, and the options that cannot affect it. */
+function writesOf({ client, applied, kept }) {
+  const { admin, lease } = client;
+  const view = client.prefix("");
+  const ofCluster = (call) => [call, [], wholeCluster];
+  const ofMembers = (call) => [call, ["plan", "dryRun"], wholeCluster];
+  const ofSpace = (call) => [call, [], noPut];
+  return {
+    put: [(o) => client.put("k/a", "2", o), putOptions, named],
+    delete: [(o) => client.delete("k/a", o), ["ifRevision", "requestId"], noPut],
+    deleteRange: [(o) => client.deleteRange({ prefix: "k/" }, o), ["requestId"], ranged],
+    // Since 0.1.0, programs pass the options of a lock to the transaction that the lock guards.
+    txn: [(o) => client.txn({ then: [{ put: "k/a", value: "2" }] }, o), ["requestId"], [...named, "ttlMs"]],
+    update: [(o) => client.update("k/a", () => "2", o), [], named],
+    incr: [(o) => client.incr("k/a", 1, o), ["requestId"], named],
+    apply: [(o) => client.apply("k/", { a: "2" }, o), applyOptions, ["wait"]],
+    undo: [(o) => applied.undo(o), [], ranged],
+    lock: [(o) => client.lock("l", o), ["ttlMs"], locking],
+    tryLock: [(o) => client.tryLock("l", o), ["ttlMs"], [...locking, "wait"]],
+    oncePer: [(o) => client.oncePer("l", 60_000, ignore, o), ["ttlMs", "wait"], locking],
+    register: [(o) => client.register("k/a", "2", o), ["ttlMs"], named],
+    "election.campaign": [(o) => client.election("l").campaign("x", o), ["ttlMs"], locking],
+    "view.put": [(o) => view.put("k/a", "2", o), putOptions, named],
+    "view.delete": [(o) => view.delete("k/a", o), ["ifRevision", "requestId"], noPut],
+    "view.update": [(o) => view.update("k/a", () => "2", o), [], named],
+    "view.incr": [(o) => view.incr("k/a", 1, o), ["requestId"], named],
+    "view.apply": [(o) => client.prefix("k/").apply({ a: "2" }, o), applyOptions, ["wait"]],
+    "lease.grant": [(o) => lease.grant({ ttlMs: 9000, ...o }), ["ttlMs", "requestId"], named],
+    "lease.renew": [(o) => lease.renew(kept.id, o), ["requestId"], noPut],
+    "lease.revoke": [(o) => lease.revoke(kept.id, o), ["requestId"], noPut],
+    "lease.keepAlive": ofSpace((o) => lease.keepAlive(kept.id, o)),
+    "kept.revoke": ofSpace((o) => kept.revoke(o)),
+    "admin.addLearner": ofMembers((o) => admin.addLearner(serverOf(4), o)),
+    "admin.promote": ofMembers((o) => admin.promote(4, o)),
+    "admin.removeMember": ofMembers((o) => admin.removeMember(3, o)),
+    "admin.setVoters": ofMembers((o) => admin.setVoters([1, 2], o)),
+    "admin.transferLeadership": ofSpace((o) => admin.transferLeadership(2, o)),
+    "admin.changeSettings": ofSpace((o) => admin.changeSettings({ history_revisions: 5000 }, o)),
+    "admin.erase": ofSpace((o) => admin.erase(o)),
+    "admin.compact": [(o) => admin.compact(undefined, o), [], ranged],
+    "admin.signIn": [
+      (o) => admin.signIn({ user: "u", password: "p" }, o),
+      [],
+      [...named, "lease", "space", "dryRun", "plan", "ifAbsent", "ifRevision", "requestId"],
+    ],
+    "admin.createJoinToken": [(o) => admin.createJoinToken({}, o), [], [...named, "lease", "space"]],
+    "admin.raiseLevel": ofCluster((o) => admin.raiseLevel(undefined, o)),
+    "admin.createSpace": ofCluster((o) => admin.createSpace({ name: "s" }, o)),
+    "admin.changeSpace": ofCluster((o) => admin.changeSpace("s", { quota_bytes: 0 }, o)),
+    "admin.removeSpace": ofCluster((o) => admin.removeSpace("s", o)),
+    "admin.setAuth": ofCluster((o) => admin.setAuth(true, o)),
+    "admin.addUser": ofCluster((o) => admin.addUser({ name: "u", password: null }, o)),
+    "admin.changeUser": ofCluster((o) => admin.changeUser("u", { password: null }, o)),
+    "admin.removeUser": ofCluster((o) => admin.removeUser("u", o)),
+    "admin.addRole": ofCluster((o) => admin.addRole({ name: "r" }, o)),
+    "admin.changeRole": ofCluster((o) => admin.changeRole("r", {}, o)),
+    "admin.removeRole": ofCluster((o) => admin.removeRole("r", o)),
+    "admin.scrub": ofCluster((o) => admin.scrub(o)),
+    "admin.revokeJoinToken": ofCluster((o) => admin.revokeJoinToken("t", o)),
+    "admin.rotateCa": ofCluster((o) => admin.rotateCa({}, o)),
+    "admin.addCertificate": ofCluster((o) => admin.addCertificate({ certificate: "x" }, o)),
+    "admin.revokeCertificate": ofCluster((o) => admin.revokeCertificate({ serial: "01" }, o)),
+  };
+}
+
+/** The methods that write nothing, take no options, or are internal. */
+const otherMethods = {
+  "": "get history range scan watch mirror waitFor locks election prefix json revision close run pinned revisionAt overHttp httpClient",
+  "view.": "prefix json get entry entries follow full statesOf entryOf",
+  "lease.": "timeToLive list",
+  "admin.":
+    "status members idOf idsOf spaces space auth users user roles role settings backupStatus saveBackup joinTokens ca " +
+    "certificates changeMembers runFileTask call send",
+};
+
+async function fixtureOf(client) {
+  await client.deleteRange({});
+  const applied = await client.apply("k/", { a: "1" });
+  const kept = await client.lease.keepAlive((await client.lease.grant({ ttlMs: 60_000 })).id);
+  return { client, applied, kept };
+}
+
+test("the table has every option of the library, and this file has every option and every call", () => {
+  const folder = join(import.meta.dirname, "../../src/client");
+  const sources = readdirSync(folder, { recursive: true }).filter((path) => path.endsWith(".ts"));
+  const reference = join(import.meta.dirname, "../../docs/reference/library");
+  const documented = readdirSync(reference).map((path) => readFileSync(join(reference, path), "utf8"));
+  const declared = sources.flatMap((path) =>
+    [...readFileSync(join(folder, path), "utf8").matchAll(/^export interface (\w+Options)\b[^{]*\{\n([^]*?)^\}/gm)]
+      .filter(([, name]) => documented.some((page) => page.includes(`### ${name}\n`)))
+      .flatMap(([, , body]) => [...body.matchAll(/^ {2}(?:readonly )?(\w+)\??[:(]/gm)].map(([, field]) => field)),
+  );
+  expect(declared.length).toBeGreaterThan(40);
+  expect(declared.filter((name) => !(name in optionTable))).toEqual([]);
+  expect(Object.keys({ ...harmless, ...effective }).sort()).toEqual(Object.keys(optionTable).sort());
+
+  using client = connect();
+  const writes = Object.keys(writesOf({ client }));
+  const objects = { "": client, "view.": client.prefix(""), "lease.": client.lease, "admin.": client.admin };
+  const unlisted = Object.entries(objects).flatMap(([path, object]) =>
+    Object.getOwnPropertyNames(Object.getPrototypeOf(object))
+      .filter((name) => !`constructor ${otherMethods[path]}`.split(" ").includes(name))
+      .map((name) => path + name),
+  );
+  expect(unlisted.filter((name) => !writes.includes(name))).toEqual([]);
+});
+
+test("every write rejects each option that it does not honour, unless the option cannot affect it", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const writes = writesOf(await fixtureOf(client));
+    client.close(); // so a call that accepts its options fails at its first request, and a rejection precedes every request
+    const isRejected = (call, options) =>
+      (async () => call(options))().then(
+        () => false,
+        ({ code, message }) => code === "INVALID_REQUEST" && / options: unknown field /.test(message),
+      );
+    const neutral = { dryRun: false, plan: undefined, ifAbsent: false, requestId: undefined, space: "default" };
+    const own = { traceId: "x", user: { name: "x" } };
+    const wrong = [];
+    for (const [name, [call, honoured, unaffected]] of Object.entries(writes)) {
+      for (const [option, value] of Object.entries({ ...harmless, ...effective })) {
+        const mustReject = option in effective && !honoured.includes(option) && !unaffected.includes(option);
+        if ((await isRejected(call, { [option]: value })) !== mustReject) wrong.push(`${name} with ${option}`);
+      }
+      if (await isRejected(call, { ...neutral, ...own })) wrong.push(`${name} with neutral values`);
+      for (const options of [{ dry_run: true }, { dryRun: "yes" }, { ifVersion: 1 }]) {
+        const error = await (async () => call(options))().catch((error) => error);
+        if (name !== "admin.signIn" && !/^Invalid \w+ options/.test(error?.message))
+          wrong.push(`${name} with ${JSON.stringify(options)}`);
+      }
+    }
+    expect(wrong).toEqual([]);
+    expect(await isRejected(writes.put[0], { request: {} })).toBe(false); // no misspelling of requestId in 0.6.0
+  }));
+
+test("every write of keys and leases honours the options that it accepts", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, leader }) => {
+    const changesNothing = (options) => async (call) => {
+      const before = await client.revision();
+      await call(options);
+      return (await client.revision()) === before;
+    };
+    let names = 0;
+    const checks = {
+      dryRun: changesNothing({ dryRun: true }),
+      ifAbsent: changesNothing({ ifAbsent: true }),
+      ifRevision: changesNothing({ ifRevision: 1 }),
+      async lease(call, { kept }) {
+        await call({ lease: kept.id });
+        return (await client.get("k/a")).lease === kept.id;
+      },
+      async ttlMs(call, _, name) {
+        const ttls = async () => (await client.lease.list()).leases.map(({ ttlMs }) => ttlMs);
+        const ttlMs = 70_000 + names++ * 1000;
+        if (name === "oncePer") return (await client.oncePer("l", 60_000, ttls, { ttlMs })).value.includes(ttlMs);
+        const held = await call({ ttlMs });
+        const found = await ttls();
+        await held.release?.();
+        return found.includes(ttlMs);
+      },
+      async wait(call) {
+        await using _lock = await client.lock("l");
+        return (await call({ wait: false })).ran === false;
+      },
+      async requestId(call) {
+        const options = { requestId: `${leader.node.view(0).appliedIndex}-call${names++}` };
+        const first = JSON.stringify(await call(options));
+        const { revision } = await client.put("k/a", "10");
+        const isSame = JSON.stringify(await call(options)) === first && (await client.revision()) === revision;
+        return isSame && (await rejection(client.put("other", "", options))).code === "REQUEST_REUSED";
+      },
+    };
+    const ignored = [];
+    for (const [name, [, honoured]] of Object.entries(writesOf({ client }))) {
+      for (const option of name.startsWith("admin.") ? [] : honoured) {
+        const fixture = await fixtureOf(client);
+        if (!(await checks[option](writesOf(fixture)[name][0], fixture, name))) ignored.push(`${name} with ${option}`);
+      }
+    }
+    expect(ignored).toEqual([]);
+  }));
+
+test("every membership change only plans with dryRun, as with plan", () =>
+  inVirtualTime({ joiners: 1 }, async ({ client, cluster }) => {
+    const writes = writesOf({ client });
+    for (const name of ["addLearner", "promote", "removeMember", "setVoters"]) {
+      const [call] = writes[`admin.${name}`];
+      const before = await client.admin.members();
+      const plan = await call({ plan: true });
+      expect(await call({ dryRun: true })).toEqual(plan);
+      expect(await call({ dryRun: true, plan: false })).toEqual(plan);
+      expect((await client.admin.members()).servers).toEqual(before.servers);
+      if (name !== "addLearner") continue;
+      await cluster.join(4);
+      await client.admin.addLearner(serverOf(4));
+    }
+  }));
+
+test("an option in the wrong argument is rejected", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const { admin } = client;
+    const dryRun = true;
+    const calls = [
+      () => client.txn({ then: [{ delete: "a" }], dryRun }),
+      () => client.txn({ then: [{ delete: "a", dryRun }] }),
+      () => client.txn({ then: [{ delete: "a" }], space: "staging" }),
+      () => client.txn({ then: [{ delete: "a", space: "staging" }] }),
+      () => client.deleteRange({ prefix: "a", dryRun }),
+      () => admin.addLearner({ id: 2, replicate: "127.0.0.1:4002", dryRun }),
+      () => admin.createSpace({ name: "s", dryRun }),
+      () => admin.addUser({ name: "u", password: null, dryRun }),
+      () => admin.addRole({ name: "r", dryRun }),
+      () => admin.changeSettings({ history_revisions: 5000, dryRun }),
+    ];
+    await client.put("a", "1");
+    for (const call of calls) expect((await rejection(call())).message).toMatch(/dryRun|space/);
+    expect((await client.get("a"))?.text).toBe("1");
+  }));
+
+test("one object can hold the options of connect and of a call", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, leader }) => {
+    await client.admin.createSpace({ name: "staging" });
+    const options = { endpoints: [leader.url], space: "staging", timeoutMs: 20_000 };
+    using staging = connect(options);
+    await staging.apply("app/", { a: "1" }, options);
+    expect([(await staging.get("app/a", options))?.text, await client.get("app/a")]).toEqual(["1", null]);
+    for (const call of [() => client.get("app/a", options), () => staging.put("a", "1", { space: "default" })])
+      expect((await rejection(call())).message).toContain('"space"; it differs from the option of connect');
+  }));
