@@ -37,7 +37,8 @@ export class Counter {
       () => library.json().incr(key, by),
     ]);
     this.sent += by;
-    const sum = await increment().catch(asProaError);
+    const outcome = await increment().catch(asProaError);
+    const sum = outcome instanceof ProaError ? await repeated(session, by, outcome) : outcome;
     const after = valueIn(session);
     if (!(sum instanceof ProaError)) {
       const steps = Array.from({ length: by }, (_, at) => sum - at);
@@ -47,6 +48,17 @@ export class Counter {
     } else if (sum.applied === "no") this.sent -= by;
     check(after <= this.sent, "U2", () => `the counter is at ${after} after increments of ${this.sent}`);
   }
+}
+
+/** Repeats an increment under the request id of its error. Unless a repeat succeeds, the outcome stays unknown. */
+async function repeated({ library }: Session, by: number, error: ProaError): Promise<number | ProaError> {
+  const { requestId } = error;
+  if (requestId === undefined) return error;
+  return library.incr(key, by, { requestId }).catch((cause: unknown) => {
+    const { code } = asProaError(cause);
+    check(code !== "REQUEST_REUSED", "U2", () => `the repeat of the increment ${requestId} counts as another request`);
+    return error;
+  });
 }
 
 function valueIn({ cluster, space }: Session): number {
