@@ -1,5 +1,5 @@
 /** Streams text from a file or stdin as UTF-8 without a byte-order mark, in bounded memory. */
-import { createReadStream } from "node:fs";
+import { createReadStream, read } from "node:fs";
 import { readFailure } from "../../src/lib/system_errors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { firstInvalidLine, notUtf8, unsupportedFormatReason, detectEncoding } from "../../src/lib/text_encoding.ts";
@@ -8,6 +8,8 @@ import { firstInvalidLine, notUtf8, unsupportedFormatReason, detectEncoding } fr
 const chunkBytes = 256 * 1024;
 /** Enough for the longest byte-order mark, and to detect UTF-16 without one. Bytes. */
 const sniffBytes = 4;
+/** A stream closes its descriptor, and the next file or socket of the process would then become its stdin. */
+const keptStdin = { fd: 0, fs: { read, close: (_descriptor: number, done: () => void) => done() } };
 
 /**
  * Yields the contents of `path` (`-` is stdin) as they arrive. UTF-16 is converted to UTF-8. Invalid UTF-8 is passed
@@ -16,7 +18,7 @@ const sniffBytes = 4;
 export async function* readTextChunks(path: string): AsyncGenerator<Uint8Array, void, void> {
   const name = path === "-" ? "stdin" : path;
   const options = { highWaterMark: chunkBytes };
-  const stream = path === "-" ? createReadStream("", { ...options, fd: 0 }) : createReadStream(path, options);
+  const stream = path === "-" ? createReadStream("", { ...options, ...keptStdin }) : createReadStream(path, options);
   try {
     let decode: Decode | null = null;
     let head: Uint8Array = new Uint8Array();
