@@ -3,13 +3,16 @@ import { resolve } from "node:path";
 import process from "node:process";
 import { linkChain } from "../lib/atomic_file.ts";
 
-/** The descriptor that `path` refers to, directly or through symlinks; null for any other path. */
-export function descriptorNamedBy(path: string): number | null {
+/**
+ * The descriptor that `path` refers to, directly or through symlinks; null for any other path. With `pid` null, the result
+ * applies to a child process, for which `/proc/PID/fd/N` is an ordinary path.
+ */
+export function descriptorNamedBy(path: string, pid: number | null = process.pid): number | null {
   for (const at of linkChain(resolve(path))) {
     if (at === "/dev/stdout") return 1;
     if (at === "/dev/stderr") return 2;
     const number = /^\/(?:dev|proc\/(?:self|thread-self|(\d+)))\/fd\/(\d+)$/.exec(at);
-    if (number !== null && (number[1] === undefined || Number(number[1]) === process.pid)) return Number(number[2]);
+    if (number !== null && (number[1] === undefined || Number(number[1]) === pid)) return Number(number[2]);
   }
   return null;
 }

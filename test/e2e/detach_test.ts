@@ -78,6 +78,18 @@ test(
 );
 
 test.skipIf(process.platform !== "linux")(
+  "--detach rejects an audit log at a descriptor of the node, but accepts a descriptor of the command",
+  withDetached(async (a) => {
+    const start = `proa node start --advertise ${a.at} --detach --audit-log`;
+    for (const path of ["/dev/stdout", "/dev/fd/9", "/proc/self/fd/9"])
+      await a.fails(`${start} ${path} 9>>audit`, 2, `Cannot write the audit log to ${path} with --detach`);
+    await a.ok(`sh -c 'exec ${start} /proc/$$/fd/9' 9>>audit`);
+    await a.ok(`proa role add readers -e ${a.service} && proa node stop`);
+    expect(await a.ok("cat audit")).toContain("readers");
+  }),
+);
+
+test.skipIf(process.platform !== "linux")(
   "the printed unit restarts the node, and lets it use its audit log and its backup directory",
   withDetached(async (a) => {
     await a.fails("proa node install --print", 5, "there is no node");

@@ -100,7 +100,7 @@ export async function startDetached(values: NodeValues, context: Context): Promi
 
 /** The node inherits no descriptor of this command, whose own output may be redirected to the audit log. */
 function prepareForAuditLog(path: string): void {
-  const named = descriptorNamedBy(path);
+  const named = descriptorNamedBy(path, null);
   if (named !== null && named !== stderr)
     throw new ProaError("USAGE", `Cannot write the audit log to ${path} with --detach`, {
       hint: "specify a file, or /dev/stderr for the node's log",
