@@ -76,8 +76,8 @@ export const jobMutants: readonly Mutant[] = [
   ),
   edge("piped INI is read as TOML", settings, {
     file: "cli/import/toml_or_ini.ts",
-    find: "if (lines.length === 0) return",
-    replace: "return",
+    find: "if (lines.length === 0) {",
+    replace: "if (true) {",
   }),
   edge("exports and range deletes skip registered services", roundTrips, {
     file: "src/client/leases/lock_entries.ts",
