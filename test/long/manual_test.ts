@@ -58,6 +58,7 @@ for (const { page, setup = "true", nodes = 1, isScript = false, varying } of pag
         .replaceAll(/127\.0\.0\.1:500(\d)/g, (address, id) => members[id - 1]?.service ?? address)
         .replaceAll("127.0.0.1:2379", `127.0.0.1:${etcdPort}`)
         .replaceAll(/\d+ bytes/g, "… bytes")
+        .replaceAll(/^((?!\$ ).*--cluster-id )[\da-f-]+/gm, "$1…")
         .replaceAll("curl -N", "curl -sN --max-time 3");
       const steps = consoleBlocks(text).flatMap((block) => stepsOf(block));
       expect(steps.length).toBeGreaterThan(0);

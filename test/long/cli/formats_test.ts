@@ -118,7 +118,7 @@ test("a directory import follows the symlinks of a Kubernetes volume, but none t
     mkdirSync(join(volume, "..data"), { recursive: true });
     writeFileSync(join(volume, "..data/a"), "1");
     symlinkSync("..data/a", join(volume, "a"));
-    expect(directorySource(volume).notes).toEqual(["skipped ..data"]);
+    expect(directorySource(volume).skippedFiles).toEqual(["..data"]);
     symlinkSync("missing", join(volume, "z"));
     expect(() => directorySource(volume)).toThrow("Cannot import z: the symbolic link is broken");
     symlinkSync("..", join(volume, "out"));

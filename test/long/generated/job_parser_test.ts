@@ -22,7 +22,7 @@ import {
 } from "./job_lines.ts";
 
 const runs = runsAllSetups ? 1000 : 400;
-const values = ["4", "9s", "word"];
+const values = ["4", "9s", "word", "3fa9c1"];
 /** proa may refuse a line in which such a word follows an option as its value. */
 const ambiguousValues = ["-v", "--json", "--timeout", "--", "-x"];
 
