@@ -79,6 +79,16 @@ test("a command that finds its nodes in a data directory sends them no credentia
       }
   }));
 
+test("the nodes of a data directory get no credentials of a context whose endpoints are down", () =>
+  withSite(async ({ run, received }) => {
+    await run(`PROA_PASSWORD=secret proa context add down -e ${await desertedEndpoint()} --user ada`);
+    expect(await run("proa context ls")).toContain("ada");
+    for (const line of dataLines) {
+      await run(`proa ${line}`);
+      expect([line, received()]).toEqual([line, []]);
+    }
+  }));
+
 test("the nodes of a data directory get the credentials of flags, of variables, and of their own context", () =>
   withSite(async ({ run, local, remote, received, joinRemote }) => {
     const expectSent = async (start: string, header: string): Promise<void> => {
