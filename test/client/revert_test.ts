@@ -47,7 +47,7 @@ test("a revert restores the value and lease of exactly the keys that have not be
 
 /** Deletes `keys`, and reverts that. Calls `interfere` before each transaction. Returns the outcomes and their revisions. */
 async function undeleteAround(client: Client, keys: readonly string[], interfere: (round: number) => unknown) {
-  const { revision: until } = await client.txn({ then: keys.map((key) => ({ delete: key })) });
+  const { revision: until } = await client.txn({ then: keys.map((key) => ({ delete: key })) }, { large: true });
   const store = revertStoreOf(client);
   let round = 0;
   const txn: RevertStore["txn"] = async (...args) => {
@@ -70,6 +70,19 @@ test("a revert is one revision although leases have ended before it, or end whil
     for (const key of keys) await client.put(key, "1", { b: { ttlMs: 600_000 }, e: { lease } }[key]);
     expect(await undeleteAround(client, keys, (round) => round === 1 && client.lease.revoke(lease))).toEqual({
       skipped: ["b lease_expired", "e lease_expired"],
+      revisions: 1,
+    });
+  }));
+
+test("a revert of keys with hundreds of leases skips only the keys whose leases have ended", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const keys = Array.from({ length: 300 }, (_, at) => `key${100 + at}`);
+    const leases = await Promise.all(keys.map(() => client.lease.grant({ ttlMs: 600_000 })));
+    await Promise.all(keys.map((key, at) => client.put(key, "1", { lease: leases[at].id })));
+    const ended = [5, 130, 299]; // one in each batch of lease queries
+    const revokeEnded = () => Promise.all(ended.map((at) => client.lease.revoke(leases[at].id)));
+    expect(await undeleteAround(client, keys, (round) => round === 0 && revokeEnded())).toEqual({
+      skipped: ended.map((at) => `${keys[at]} lease_expired`),
       revisions: 1,
     });
   }));
