@@ -1,13 +1,15 @@
 /** The audit log file: line format, rotation and write failures. */
-import { mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { expect, test } from "bun:test";
 import { AuditLog } from "../../src/auth/audit_log.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { lostLineCounts } from "../../src/runtime/line_queue.ts";
 import { execFileSync } from "../helpers/child_process.ts";
 import { openPipe } from "../helpers/named_pipe.ts";
+import { runFile } from "../helpers/runtime.ts";
 import { until } from "../helpers/until.ts";
 import { linuxTest } from "../helpers/tools.ts";
 
@@ -50,6 +52,30 @@ test("each line records time, node and event, and the file is reopened after rot
     expect([linesOf(`${path}.1`).length, linesOf(path).map(({ event }) => event)]).toEqual([1, ["leader"]]);
   });
 });
+
+linuxTest("a log that shares its file with stderr is reopened after rotation, and stderr stays open", () =>
+  inDirectory(async (path) => {
+    const source = (name: string) => JSON.stringify(fileURLToPath(new URL(`../../src/${name}`, import.meta.url)));
+    writeFileSync(
+      `${path}.ts`,
+      `import { renameSync, writeSync } from "node:fs";
+      import { AuditLog } from ${source("auth/audit_log.ts")};
+      import { silentLogger } from ${source("lib/logger.ts")};
+      const path = ${JSON.stringify(path)};
+      const log = new AuditLog({ path, node: 1, writes: false, logger: silentLogger });
+      log.record("before", {});
+      renameSync(path, path + ".1");
+      log.reopen();
+      log.record("after", {});
+      await log.close();
+      writeSync(2, '{"event":"stderr"}');`,
+    );
+    execFileSync("bash", ["-c", '"$@" 2>>"$0"', path, ...runFile, `${path}.ts`]);
+    const eventsOf = (file: string) => linesOf(file).map(({ event }) => event);
+    expect(eventsOf(`${path}.1`)).toEqual(["before", "stderr"]);
+    expect(eventsOf(path)).toEqual(["after"]);
+  }),
+);
 
 test("requests without valid credentials are aggregated into one line per source", async () => {
   await inDirectory(async (path) => {
