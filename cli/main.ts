@@ -122,7 +122,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         const authentication = await authenticate(context, { ...traits, isNode: command.runsNode === true });
         context = { ...context, authentication, credentialFlags: globals, resolveGlobals: resolve, earlierContexts };
         if (globals.clusterId !== undefined)
-          await (await import("./client/required_cluster.ts")).requireCluster(globals.clusterId, context);
+          await (await import("./client/required_cluster.ts")).requireCluster(globals.clusterId, command, context);
         if (command.timeLimit === "own") stopTimer?.();
         return await runCommand(command, input, context);
       } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Implements `--cluster-id`: finds the connection to that cluster, and rejects every other cluster. No request of this
- * file carries a password or a token.
+ * Implements `--cluster-id`: finds the connection to that cluster, and rejects every other cluster. No node gets a
+ * password or a token before it has reported the id of that cluster.
  */
 import type { Context, Environment, Globals } from "../context.ts";
 import { type GlobalInput, resolveGlobals } from "../parser/global_options.ts";
@@ -11,10 +11,12 @@ import { securityOf } from "./security.ts";
 import { requestOf } from "../../src/api/build_request.ts";
 import { clusterReportIn } from "../../src/client/cluster_choice.ts";
 import { connectionVariable, readContexts } from "../../src/client/contexts.ts";
-import { probe } from "../../src/client/http/exchange.ts";
+import { type HttpResponse, probe } from "../../src/client/http/exchange.ts";
 import { namesCluster, shortClusterId } from "../../src/lib/connected_command.ts";
 import { nullIfFailed, proa, ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
+import { sleep } from "../../src/lib/sleep.ts";
+import type { Command } from "../parser/command.ts";
 
 /** The variables from which a command takes its connection, and a note for the user if they are not the shell's. */
 export interface Selection {
@@ -22,36 +24,32 @@ export interface Selection {
   readonly note: string | null;
 }
 
+const selectingVariables = [connectionVariable, "PROA_CONTEXT", "PROA_ENDPOINTS"];
+const credentialVariables = ["PROA_CA", "PROA_CERT", "PROA_CERT_KEY", "PROA_USER", "PROA_PASSWORD", "PROA_TOKEN"];
 /** These variables describe one connection together, so they are used or ignored together. */
-const connectionVariables = [
-  connectionVariable,
-  "PROA_CONTEXT",
-  "PROA_ENDPOINTS",
-  "PROA_CA",
-  "PROA_CERT",
-  "PROA_CERT_KEY",
-  "PROA_USER",
-  "PROA_PASSWORD",
-  "PROA_TOKEN",
-];
+export const variablesOfConnection = [...selectingVariables, ...credentialVariables];
 
 /** How long a connection may take to identify its cluster before another connection is preferred. Milliseconds. */
 const probeTimeoutMs = 2000;
 
+/** How often a command that waits asks again for the cluster of its endpoints. Milliseconds. */
+const retryMs = 100;
+
 /**
- * The variables of a shell belong to the cluster that the shell selects without flags. If that is not the required
- * cluster, the command uses only its flags, or else the saved context of the required cluster. Throws USAGE if several
- * contexts fit.
+ * Leaves out the variables of a shell that select another cluster. The command then uses only its flags, or else the saved
+ * context of the required cluster. Throws USAGE if several contexts fit.
  */
 export async function selectConnection(clusterId: string, flags: GlobalInput, env: Environment): Promise<Selection> {
   const unchanged = { env, note: null };
-  const setVariables = connectionVariables.filter((name) => env[name] !== undefined);
+  const setVariables = variablesOfConnection.filter((name) => env[name] !== undefined);
   const bare = Object.fromEntries(Object.entries(env).filter(([name]) => !setVariables.includes(name)));
-  const leadsToCluster = (variables: Environment): Promise<boolean> => identifiesAs(clusterId, flags, variables);
+  const leadsToCluster = async (variables: Environment): Promise<boolean> =>
+    (await identifiesAs(clusterId, flags, variables)) === true;
   if (flags.endpoints !== undefined || flags.context !== undefined) {
-    const selectsNoCluster = globalsOfShell(flags, env)?.endpoints === null;
-    if (setVariables.length === 0 || selectsNoCluster || (await leadsToCluster(env))) return unchanged;
-    const note = `proa: ignoring ${setVariables.join(", ")}, because this shell does not lead to the cluster ${clusterId}`;
+    // Credentials without an address are for whichever cluster the flags name, as in the command that printed this one.
+    const selectsCluster = selectingVariables.some((name) => Boolean(env[name]));
+    if (!selectsCluster || (await identifiesAs(clusterId, flags, env)) !== false) return unchanged;
+    const note = `proa: ignoring ${setVariables.join(", ")}, because they lead to another cluster than ${clusterId}`;
     return { env: bare, note };
   }
   const saved = [...(unlessFailed(() => readContexts(env))?.contexts ?? [])];
@@ -71,14 +69,25 @@ export async function selectConnection(clusterId: string, flags: GlobalInput, en
   return { env: { ...bare, PROA_CONTEXT: name }, note };
 }
 
-/** Throws DATA_FOREIGN unless the endpoints of the command lead to the cluster. All later requests go to that cluster. */
-export async function requireCluster(clusterId: string, context: Context): Promise<void> {
+/**
+ * Throws DATA_FOREIGN unless the endpoints of the command lead to the cluster. All later requests go to that cluster. A
+ * command that only reads reports an outage itself, and one that waits also waits for the first response.
+ */
+export async function requireCluster(clusterId: string, command: Command, context: Context): Promise<void> {
   const client = clientOf({ ...context, authentication: { ...context.authentication, authorization: null } });
-  const { endpoint, headers } = await client.read({
-    ...requestOf("GET /livez", {}),
-    operationName: "identify the cluster",
-  });
-  const found = clusterReportIn(headers);
+  const ask = (): Promise<HttpResponse> =>
+    client.read({ ...requestOf("GET /livez", {}), operationName: "identify the cluster" });
+  let response = await (command.readsOnly === true ? ask().catch(nullIfFailed) : ask());
+  while (response === null && command.waitsForContext === true && client.remainingMs() > 0) {
+    await sleep(Math.min(retryMs, client.remainingMs()));
+    response = await ask().catch(nullIfFailed);
+  }
+  if (response === null) return;
+  const { endpoint, headers } = response;
+  let found = clusterReportIn(headers);
+  // Compatibility (0.6.0): only the status has the lineage, and it needs the credentials.
+  if (found !== null && !found.lineage && clusterId.includes("-") && namesCluster(clusterId, found))
+    found = await clientOf(context).call("GET /api/status", {}, "identify the cluster");
   if (found !== null && namesCluster(clusterId, found)) return;
   const actual = found === null ? "does not identify its cluster" : `belongs to the cluster ${shortClusterId(found)}`;
   throw new ProaError("DATA_FOREIGN", `The command is for the cluster ${clusterId}, but ${endpoint} ${actual}`, {
@@ -90,22 +99,23 @@ export async function requireCluster(clusterId: string, context: Context): Promi
   });
 }
 
-/** Whether an endpoint that `env` selects responds as a node of the cluster. */
-async function identifiesAs(clusterId: string, flags: GlobalInput, env: Environment): Promise<boolean> {
+/** Whether an endpoint that `env` selects responds as a node of the cluster; null if none identifies its cluster. */
+async function identifiesAs(clusterId: string, flags: GlobalInput, env: Environment): Promise<boolean | null> {
   const globals = globalsOfShell(flags, env);
-  if (globals === null) return false;
+  if (globals === null) return null;
   const security = await securityOf({ globals, env });
   const probes = endpointsOf({ globals, env }).map(async (endpoint) => {
     const response = await probe(endpoint, "GET /livez", probeTimeoutMs, { security }).catch(nullIfFailed);
     const found = response === null ? null : clusterReportIn(response.headers);
-    return found !== null && namesCluster(clusterId, found);
+    return found === null ? null : namesCluster(clusterId, found);
   });
   // The first match decides, so that a node that hangs does not delay the command.
   return new Promise((resolve, reject) => {
-    const reported = probes.map(async (isMatch) => {
-      if (await isMatch) resolve(true);
+    const reported = probes.map(async (result) => {
+      if ((await result) === true) resolve(true);
+      return result;
     });
-    Promise.all(reported).then(() => resolve(false), reject);
+    Promise.all(reported).then((results) => resolve(results.includes(false) ? false : null), reject);
   });
 }
 

@@ -123,3 +123,56 @@ test("the doctor's fixes name the cluster, also in JSON", () =>
 test("a command that connects to no cluster rejects --cluster-id", async () => {
   expect(await commandsWith({})("proa version --cluster-id aaaaaa")).toMatch(/connects to no cluster.*exit 2$/s);
 });
+
+test("credentials in variables apply to a pasted command, unless the variables lead to another cluster", () =>
+  withTwoClusters(otherId, async ({ own, other, proa }) => {
+    await proa(`proa user add root -e ${own.endpoint}`, "secret\n");
+    await proa(`proa auth enable -e ${own.endpoint}`);
+    await proa(`proa context add other --use -e ${other.endpoint}`);
+    await proa(`proa context add own -e ${own.endpoint} --user root`);
+    const get = "proa kv get app/v --cluster-id 012345";
+    const root = "PROA_USER=root PROA_PASSWORD=secret";
+    expect(await proa(`${get} -e ${own.endpoint}`)).toEndWith("exit 8");
+    expect(await proa(`${root} ${get} -e ${own.endpoint}`)).toBe("1");
+    expect(await proa(`PROA_PASSWORD=secret ${get} --context own`)).toBe("1");
+    expect(await proa(`${root} PROA_ENDPOINTS=${await closedEndpoint()} ${get} -e ${own.endpoint}`)).toBe("1");
+    expect(await proa(`${root} PROA_ENDPOINTS=${other.endpoint} ${get} -e ${own.endpoint}`)).toEndWith("exit 8");
+  }));
+
+test("the lineage of a node of 0.6.0 is read from its status", async () => {
+  const headers = { "x-proa-node": "1", "x-proa-cluster": "a".repeat(32) };
+  const status = JSON.stringify({ cluster_id: "a".repeat(32), lineage: "b".repeat(32) });
+  const methods = new Set<string>();
+  const server = await serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch({ method }) {
+      methods.add(method);
+      return Promise.resolve(new ServerResponse(status, { headers }));
+    },
+  });
+  try {
+    const proa = commandsWith({ env: { PROA_TIMEOUT: "30s", PROA_ENDPOINTS: `127.0.0.1:${server.port}` } });
+    expect(await proa("proa role rm r --cluster-id aaaaaa-cccccc")).toEndWith("exit 9");
+    expect([...methods]).toEqual(["GET"]);
+    await proa("proa role rm r --cluster-id aaaaaa-bbbbbb");
+    expect([...methods]).toEqual(["GET", "DELETE"]);
+  } finally {
+    await server.stop();
+  }
+});
+
+test("--cluster-id keeps the status of a command that reads or waits during an outage", async () => {
+  const proa = commandsWith({ env: { PROA_ENDPOINTS: await closedEndpoint() } });
+  for (const line of ["proa cluster status --check", "proa doctor", "proa wait ready --timeout 200ms"]) {
+    const statusOf = async (flag: string) => /exit \d+$/.exec(await proa(`${line} ${flag}`))?.[0];
+    expect([line, await statusOf("--cluster-id aaaaaa")]).toEqual([line, await statusOf("")]);
+  }
+});
+
+/** An address of loopback on which nothing listens. */
+async function closedEndpoint(): Promise<string> {
+  const server = await serve({ hostname: "127.0.0.1", port: 0, fetch: () => Promise.reject(new Error("unused")) });
+  await server.stop();
+  return `127.0.0.1:${server.port}`;
+}
