@@ -2,7 +2,15 @@
  * Makes a suggested command act on the cluster and the space of the command that prints it, or fail. The command may be
  * pasted into a shell with other variables and contexts.
  */
-import { commandsIn, type Flag, hasFlag, isCommand, mapCommands, withFlags } from "../../src/lib/connected_command.ts";
+import {
+  commandsIn,
+  coversAllSpaces,
+  type Flag,
+  hasFlag,
+  isCommand,
+  mapCommands,
+  withFlags,
+} from "../../src/lib/connected_command.ts";
 import { type Hint, hintText, type SuggestedCommand } from "../../src/lib/errors.ts";
 import { commands } from "../commands/index.ts";
 import type { Context } from "../context.ts";
@@ -44,7 +52,8 @@ export function withConnection(
 ): SuggestedCommand {
   const declared = clientCommandOf(command);
   if (declared === undefined) return command;
-  const applies = ([name]: Flag): boolean => name !== "--space" || declared.inSpace === true;
+  const needsSpace = declared.inSpace === true && !coversAllSpaces(command);
+  const applies = ([name]: Flag): boolean => name !== "--space" || needsSpace;
   const connected = withFlags(command, connection.filter(applies));
   // A data directory identifies its own cluster, and such a command must work while no node responds.
   return hasFlag(command, "--data") ? connected : withFlags(connected, target.filter(applies));

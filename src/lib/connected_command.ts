@@ -48,6 +48,11 @@ export function isCommand({ command }: SuggestedCommand, name: string): boolean 
   return name.split(" ").every((word, at) => command[1 + at] === word);
 }
 
+/** Whether `--space` would narrow the command, which covers the whole cluster without it. */
+export function coversAllSpaces(command: SuggestedCommand): boolean {
+  return isCommand(command, "backup save");
+}
+
 export function hasFlag({ command }: SuggestedCommand, name: string): boolean {
   return command.slice(0, endOfOptions(command)).some((word) => (word === "-e" ? "--endpoints" : word) === name);
 }

@@ -5,6 +5,8 @@ import { type SingleNodeOptions, withSingleNode } from "../cluster/single_node.t
 import { serve } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { commandsWith } from "./in_process.ts";
+import { withConnection } from "../../cli/client/suggested_commands.ts";
+import { hintText } from "../../src/lib/errors.ts";
 
 const otherId = { clusterId: "f".repeat(32) };
 
@@ -119,6 +121,15 @@ test("the doctor's fixes name the cluster, also in JSON", () =>
     const fix = /proa cluster set backup_to=DIRECTORY --space default --cluster-id 012345-\w{6}/;
     for (const line of ["proa doctor", "proa doctor --json"]) expect(await proa(line)).toMatch(fix);
   }));
+
+test("a suggested backup stays one of the whole cluster", () => {
+  const flags = [
+    ["--space", "team"],
+    ["--cluster-id", "aaaaaa"],
+  ];
+  const command = withConnection({ command: ["proa", "backup", "save", "FILE"] }, { connection: flags, target: flags });
+  expect(hintText(command)).toBe("proa backup save FILE --cluster-id aaaaaa");
+});
 
 test("a command that connects to no cluster rejects --cluster-id", async () => {
   expect(await commandsWith({})("proa version --cluster-id aaaaaa")).toMatch(/connects to no cluster.*exit 2$/s);

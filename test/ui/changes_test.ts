@@ -14,6 +14,7 @@ import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { commandProblem } from "../helpers/command_problem.ts";
 import { optionWords } from "../../src/lib/shell_quote.ts";
 import { type Hint, hintText, proa } from "../../src/lib/errors.ts";
+import { coversAllSpaces } from "../../src/lib/connected_command.ts";
 
 function pageOf(revisions: readonly number[], cursor: { below?: number; skip?: number } = {}): HistoryPage {
   return {
@@ -116,7 +117,10 @@ test("each command of the page and of the doctor gets the flags that it takes", 
     const line = hintText(connectedParts(proa`${declared.path}`, [["--context", "c"]]));
     const isClient = traitsOf(declared).connects && declared.path.join(" ") !== "node repair" && line !== "proa ui";
     expect([line, line.includes("--context")]).toEqual([line, isClient]);
-    expect([line, line.includes("--space")]).toEqual([line, isClient && declared.inSpace === true]);
+    expect([line, line.includes("--space")]).toEqual([
+      line,
+      isClient && declared.inSpace === true && !coversAllSpaces(proa`${declared.path}`),
+    ]);
   }
 });
 

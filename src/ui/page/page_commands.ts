@@ -25,7 +25,6 @@ const commandsInSpace = [
   "node status",
   "role grant",
   "role revoke",
-  "backup save",
   "context export",
 ];
 
