@@ -1,5 +1,6 @@
 /** The rotation of the CA that messages suggest. Without an overlap, it would lock out every application at once. */
 import { hintText, proa, type SuggestedCommand } from "./errors.ts";
+import { forCluster } from "./connected_command.ts";
 
 export interface RotationFlags {
   /** A duration, or null to continue a rotation that the operator has started without an overlap. Default: a day. */
@@ -11,7 +12,7 @@ export function rotationCommand({ overlap = "24h", force = false }: RotationFlag
   return proa`cert rotate ${overlap === null ? [] : ["--overlap", overlap]} ${force ? ["--force"] : []}`;
 }
 
-/** The same for a text. */
-export function rotationLine(flags: RotationFlags = {}): string {
-  return hintText(rotationCommand(flags));
+/** The same for the log or the error of a node, which has no connection flags. */
+export function rotationLine(clusterId: string): string {
+  return hintText(forCluster(rotationCommand(), clusterId));
 }

@@ -16,7 +16,7 @@ import { type Connection, connectionText } from "../../../src/client/connection_
 import { isContextName } from "../../../src/lib/context_name.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
-import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
 import { quoteWord, optionWords, operandWords } from "../../../src/lib/shell_quote.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
@@ -29,6 +29,7 @@ import { normalSerial } from "../../../src/net/tls/serial_number.ts";
 import { featureLevels } from "../../../src/wire/mod.ts";
 import { signedInUser } from "../../client/contexts.ts";
 import { givenCredentials } from "../../../src/client/contexts.ts";
+import { connectedText } from "../../client/suggested_commands.ts";
 
 type ExportRequest = RequestOf<"context export">;
 
@@ -137,7 +138,7 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
   if ((await Promise.all(probes)).some((response) => response !== null)) return {};
   warn(
     `the nodes require a client certificate, so the export holds the private key of ${owner}; ` +
-      `to issue a separate certificate: ${hintText(proa`context export ${optionWords("for", user)}`)}`,
+      `to issue a separate certificate: ${connectedText(proa`context export ${optionWords("for", user)}`, context)}`,
   );
   return { cert, key };
 }

@@ -50,7 +50,7 @@ function capacityAdvice(examination: Examination, alarm: Alarm): Advice {
   const data = cause === "process_too_large" ? null : dataToDrop(alarm);
   // The leader drops only as much history as is needed, while the command drops all of it.
   if (data === "history")
-    return [check, `${effect}, or the leader compacts (if that is not automatic, run proa cluster compact)`, command];
+    return [check, `${effect}, or the leader compacts (if that is not automatic, use cluster compact)`, command];
   const { view, spaces } = examination;
   const isFutile = view.alarms.some((other) => blocksWrites(other) && dataToDrop(other) === null);
   if (data === null || isFutile) return [check, effect, command];
@@ -89,7 +89,7 @@ function adviceFor(examination: Examination, alarm: Alarm): Advice {
   if (cause === "segment_corrupt") {
     const effect =
       "check the disk, and start any member that is down: the node repairs values and entries from any intact copy. " +
-      "If every copy is corrupt, its log names the keys: overwrite or delete them and run proa cluster compact in " +
+      "If every copy is corrupt, its log names the keys: overwrite or delete them and use cluster compact in " +
       "their space. If writes fail too, restore a backup";
     return ["disk", effect, proa`cluster status --watch`];
   }

@@ -96,7 +96,7 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
   });
   if (replaces !== null)
     logger.log("info", `node ${replaces}, which had this address, was removed permanently`, {
-      hint: `its old disk holds the CA key: unless that disk was destroyed, run ${rotationLine()}`,
+      hint: `its old disk holds the CA key: unless that disk was destroyed, run ${rotationLine(clusterId)}`,
     });
   if (grant.unverified !== undefined)
     logger.log("warn", `node ${replaces} was replaced, but ${unverifiedText(grant.unverified)}`, {

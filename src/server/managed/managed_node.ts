@@ -107,7 +107,7 @@ export class ManagedNode {
       if ((log?.bounds(0).last ?? 0) === 0) rejectEarlyMove(this.state.member);
       if (managed?.newCa !== true || isAlone) return;
       throw new ProaError("USAGE", "Cannot use --new-ca: the cluster has more than one member", {
-        hint: `start the nodes without it, and run ${rotationLine()}`,
+        hint: `start the nodes without it, and run ${rotationLine(this.state.member.clusterId)}`,
       });
     }
     if (log === null || managed === undefined) return;
@@ -199,7 +199,7 @@ async function createPki(node: Node, settings: NodeSettings, logger: Logger): Pr
   const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], wantsPromotion: false };
   new PkiDirectory(settings.data).create(member, { "ca.crt": cert, "ca.key": key });
   if (stored !== null && settings.managed?.newCa !== true) {
-    const hint = `after a restore, run ${rotationLine()} if a later rotation had ended this CA, because its certificates work again`;
+    const hint = `after a restore, run ${rotationLine(clusterId)} if a later rotation had ended this CA, because its certificates work again`;
     logger.log("warn", "this node lacks its files in pki, and creates them from the CA in its data", {
       fingerprint: fingerprintOf(cert),
       hint,

@@ -158,7 +158,7 @@ export class PkiMaintenance {
     if (authority !== null && !isValidNow(authority.cert, pki)) {
       const cert = await pki.cryptography.signAuthority(authority, authority.cert);
       trusted = trusted.map((one) => (one === authority.cert ? cert : one));
-      const hint = `check the clock; if it is right, replace the CA with ${rotationLine()}`;
+      const hint = `check the clock; if it is right, replace the CA with ${rotationLine(this.member.clusterId)}`;
       logger.log("warn", "the CA is not valid at this time, so this node has signed it again", { hint });
     }
     pki.trustOnly(trusted);

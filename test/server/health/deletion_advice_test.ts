@@ -47,7 +47,7 @@ test.each([disk, memory])("deleting keys is suggested if it clears $kind, but no
     expect.stringMatching(/delete keys/),
   ]);
   for (const advice of adviceOn({ ...alarm, deletion_suffices: true, history_suffices: true })) {
-    expect(advice).toContain("proa cluster compact");
+    expect(advice).toContain("cluster compact");
     expect(advice).not.toMatch(/delete keys|kv del|→ proa cluster compact/);
   }
 });
