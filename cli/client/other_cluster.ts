@@ -4,7 +4,6 @@
  */
 import { anonymous, type Context } from "../context.ts";
 import { givenCredentialOptions } from "../parser/global_options.ts";
-import { clientOf } from "./client.ts";
 import { connectionSettings, hasContext } from "./contexts.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { securityOf } from "./security.ts";
@@ -12,6 +11,7 @@ import { signIn } from "./sign_in.ts";
 import { requestOf } from "../../src/api/build_request.ts";
 import { clusterHeader } from "../../src/client/cluster_choice.ts";
 import { nullIfFailed } from "../../src/lib/errors.ts";
+import { HttpClient } from "../../src/client/http/client.ts";
 
 /** A cluster as one of its nodes has recorded it. */
 export interface RecordedCluster {
@@ -54,13 +54,27 @@ export async function withoutContext(context: Context): Promise<Context> {
 
 /** Whether the selected endpoints lead to `cluster`. Their addresses decide only if none of them names its cluster. */
 export async function selectsCluster({ clusterId, addresses }: RecordedCluster, context: Context): Promise<boolean> {
-  const client = clientOf(context, { deadline: performance.now() + probeTimeoutMs });
-  const request = requestOf("GET /livez", {});
-  const results = await client.queryEach(endpointsOf(context), request, probeTimeoutMs).catch(nullIfFailed);
-  const ids = (results ?? []).flatMap((result) =>
+  const ids = await clusterIdsAt(endpointsOf(context), context);
+  return ids.length > 0 ? ids.some((id) => id === clusterId) : selectsAnyOf(addresses, context);
+}
+
+/** Whether every one of `endpoints` that responds belongs to the selected cluster, and at least one does. */
+export async function isSelectedCluster(endpoints: readonly string[], context: Context): Promise<boolean> {
+  const [own, others] = await Promise.all([
+    clusterIdsAt(endpointsOf(context), context),
+    clusterIdsAt(endpoints, context),
+  ]);
+  return others.length > 0 && others.every((id) => own.includes(id));
+}
+
+/** The cluster ids of those endpoints that respond. They get no password or token. */
+async function clusterIdsAt(endpoints: readonly string[], context: Context): Promise<readonly string[]> {
+  const { security } = context.authentication;
+  const client = new HttpClient({ endpoints, security, deadline: performance.now() + probeTimeoutMs });
+  const results = await client.queryEach(endpoints, requestOf("GET /livez", {}), probeTimeoutMs).catch(nullIfFailed);
+  return (results ?? []).flatMap((result) =>
     result.kind === "answered" ? (result.response.headers.get(clusterHeader) ?? []) : [],
   );
-  return ids.length > 0 ? ids.some((id) => id === clusterId) : selectsAnyOf(addresses, context);
 }
 
 /** Whether one of `addresses` is a selected endpoint. */

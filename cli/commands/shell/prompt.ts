@@ -23,8 +23,8 @@ export interface PromptOptions {
   readonly self: readonly string[];
   /** The environment of commands, which names the cluster. */
   readonly env: NodeJS.ProcessEnv;
-  /** Replaces `env` for a command with `--endpoints`. */
-  readonly envForEndpoints?: NodeJS.ProcessEnv;
+  /** Replaces `env` for one command. */
+  readonly envOf?: (words: readonly string[]) => Promise<NodeJS.ProcessEnv>;
   /** The directory of the demo that the prompt controls; null for any other cluster. */
   readonly directory: string | null;
   /** Where the history is saved; null: it is not saved. Its directory must exist. */
@@ -175,17 +175,15 @@ export function wordsOf(line: string, { check }: Pick<PromptOptions, "check">): 
 }
 
 /** Runs one command and resolves to its exit status. */
-export function runWords(
+export async function runWords(
   words: readonly string[],
-  { self, env, envForEndpoints = env }: Pick<PromptOptions, "self" | "env" | "envForEndpoints">,
+  { self, env, envOf }: Pick<PromptOptions, "self" | "env" | "envOf">,
   stdin: "inherit" | "ignore",
 ): Promise<number> {
   const [program, ...programArguments] = [...self, ...words];
   assert(program !== undefined, "runtime names no program");
-  const options = words.slice(0, words.includes("--") ? words.indexOf("--") : undefined);
-  const hasEndpoints = options.some((word) => /^(?:-[a-zA-Z]*e|--endpoints(?:=|$))/.test(word));
   const variables = {
-    ...(hasEndpoints ? envForEndpoints : env),
+    ...((await envOf?.(words)) ?? env),
     ...(stdin === "inherit" && { [promptVariable]: String(process.pid) }),
   };
   const child = spawn(program, programArguments, { stdio: [stdin, "inherit", "inherit"], env: variables });

@@ -12,24 +12,30 @@ import { usageError } from "../../parser/usage_error.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import { Prompt, runWords, wordsOf } from "./prompt.ts";
 import { connectionVariable } from "../../../src/client/contexts.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { utf8Text } from "../../../src/lib/key_text.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
 import type { ClusterLookup } from "../completion/suggestions.ts";
-import { withoutContext } from "../../client/other_cluster.ts";
+import { isSelectedCluster, withoutContext } from "../../client/other_cluster.ts";
 import { signedInUser } from "../../client/contexts.ts";
+import { variablesOfConnection } from "../../client/required_cluster.ts";
+import { parseCommandLine } from "../../parser/command_line.ts";
+import { resolveGlobals } from "../../parser/global_options.ts";
 
 export async function shell(_request: unknown, context: Context): Promise<void> {
   const { runtime, globals, output } = context;
   const env = environmentOf(context);
   const isCurrent = globals.context !== undefined && globals.isContextTyped !== true && !context.env["PROA_CONTEXT"];
-  // As outside a shell, the current context applies to the endpoints of a line only if they are its own.
+  // The current context applies to the endpoints of a line only if they belong to its cluster.
   const envForEndpoints = isCurrent ? environmentOf(await withoutContext(context)) : env;
   const session = {
     self: runtime.self,
     env,
-    envForEndpoints,
+    async envOf(words: readonly string[]): Promise<NodeJS.ProcessEnv> {
+      const endpoints = isCurrent ? endpointsIn(words) : null;
+      return endpoints === null || (await isSelectedCluster(endpoints, context)) ? env : envForEndpoints;
+    },
     check: (words: readonly string[]) => rejectOtherCluster(globals.context, resolveAliases(words, commands)),
   };
   if (!isatty(0) || !isatty(1)) {
@@ -56,6 +62,14 @@ export async function shell(_request: unknown, context: Context): Promise<void> 
   if ((await prompt.run()) === "interrupt") process.exit(exitOfSignal.SIGINT);
 }
 
+/** The value of `--endpoints`; null without it, or if the command is invalid and so connects nowhere. */
+function endpointsIn(words: readonly string[]): readonly string[] | null {
+  const invocation = unlessFailed(() => parseCommandLine(words, commands));
+  return invocation?.kind === "run"
+    ? (unlessFailed(() => resolveGlobals(invocation.globals, {}))?.endpoints ?? null)
+    : null;
+}
+
 /** The session's variables would override another context, so the command would silently go to the wrong cluster. */
 function rejectOtherCluster(current: string | undefined, words: readonly string[]): void {
   const options = words.slice(0, words.includes("--") ? words.indexOf("--") : undefined);
@@ -71,6 +85,8 @@ function environmentOf(context: Context): NodeJS.ProcessEnv {
   const user = signedInUser(context);
   return {
     ...process.env,
+    // --cluster-id may have left out the variables of another cluster.
+    ...Object.fromEntries(variablesOfConnection.map((variable) => [variable, context.env[variable]])),
     // Beside the PROA_CONTEXT below, each command would reject a variable that --context has overridden.
     ...(connection === undefined && { [connectionVariable]: undefined }),
     PROA_ENDPOINTS: endpointsOf(context).join(","),
