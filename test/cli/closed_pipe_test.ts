@@ -38,3 +38,9 @@ test("a batch runs all its lines although the reader has closed the pipe", () =>
     expect(await statusOf(`${lines} | proa kv batch >&3`, endpoint)).toBe(5);
     expect((await client.get("b"))?.text).toBe("2");
   }));
+
+test("an endless batch of reads ends with its reader", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    await client.put("a", "1");
+    expect(await statusOf("yes 'get a' | proa kv batch >&3", endpoint)).toBe(0);
+  }));

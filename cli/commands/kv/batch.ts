@@ -1,13 +1,14 @@
 /**
  * Implements `proa kv batch`: runs one operation per line, in order and many at a time, and prints a result for each.
  */
+import { fstatSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { libraryClient } from "../../client/library.ts";
 import { lineWords } from "../../input/line_words.ts";
 import { readLines, type Line } from "../../input/line_reader.ts";
-import { jsonLine, out, warn } from "../../output/output.ts";
+import { jsonLine, out, stdoutReader, warn } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
 import { deletedRangeOf, deletionBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { repeatedName } from "../../input/json_names.ts";
@@ -33,21 +34,28 @@ interface Outcome {
   readonly line: number;
   readonly result: BatchResult;
   readonly fields?: unknown;
+  readonly isWrite?: boolean;
 }
 
 export async function batch({ file, stopOnError }: RequestOf<"kv batch">, context: Context): Promise<void> {
   const tally = new Tally();
   using client = libraryClient(context);
+  const isStream = file === "-" && !fstatSync(0).isFile();
+  const seen = { closedPipe: false, write: false };
+  stdoutReader.onClosed = () => (seen.closedPipe = true);
   for await (const lines of readLines(file)) {
     for (const group of stopOnError ? lines.map((line) => [line]) : [lines]) {
       for await (const outcomes of run(client, group)) {
         out(outcomes.map((outcome) => outcomeText(outcome, context)).join(""));
         tally.add(outcomes);
+        seen.write ||= outcomes.some(({ isWrite }) => isWrite === true);
         await warnOfLargeDeletes(outcomes, context);
         const failure = stopOnError ? tally.failure("and the remaining lines were skipped") : null;
         if (failure !== null) throw failure;
       }
     }
+    // A stream of reads may never end, so it ends with its reader, as a watch does.
+    if (isStream && seen.closedPipe && !seen.write) break;
   }
   const failure = tally.failure("the others were run");
   if (failure !== null) throw failure;
@@ -78,6 +86,7 @@ async function* runItems(client: Client, items: readonly Item[]): AsyncGenerator
       run.map(async ({ line, operation, fields }) => ({
         line,
         fields,
+        isWrite: operation.kind === "write",
         result: await client.run(operation).catch(resultOfError),
       })),
     );
