@@ -1,6 +1,5 @@
 /** Decodes a field of a text line into bytes, with the escapes `\xNN`, `\t`, `\n`, `\r` and `\\`. */
 import { unescapeText } from "../output/escape.ts";
-import { withoutCredentials } from "../../src/lib/secrets.ts";
 
 /** An invalid field. The message is the end of a sentence. */
 export class FieldError extends Error {}
@@ -12,7 +11,7 @@ export const windowsPath = /^(?:[A-Za-z]:|\\\\[A-Za-z0-9._$-]+)\\(?!\\)/;
 export function escapedField(name: string, text: string): Uint8Array<ArrayBuffer> {
   if (windowsPath.test(text)) {
     throw new FieldError(
-      `the ${name} ${name === "value" ? withoutCredentials(text) : text} is a Windows path, whose backslashes would be escapes: write each of them twice`,
+      `the ${name === "value" ? name : `${name} ${text}`} is a Windows path, whose backslashes would be escapes: write each of them twice`,
     );
   }
   const bytes = unescapeText(text);

@@ -1,7 +1,6 @@
 /** Splits a line into words: at whitespace, with quotes around words that contain it, or exactly at tabs. */
 import { curlyQuoteError } from "./curly_quotes.ts";
 import { FieldError } from "./escaped_field.ts";
-import { quotedValue, withoutCredentials } from "../../src/lib/secrets.ts";
 
 /** Words are returned escaped, as input for {@link escapedField}. Every function throws {@link FieldError}. */
 export interface LineWords {
@@ -39,7 +38,7 @@ class TabSeparatedFields implements LineWords {
   last(): string {
     const value = this.next();
     if (this.isAtEnd) return value;
-    throw new FieldError(`${quotedValue(this.fields[0])} follows its last field: write a tab in a value as \\t`);
+    throw new FieldError("text follows its last field: write a tab in a value as \\t");
   }
 }
 
@@ -58,7 +57,7 @@ class SpaceSeparatedWords implements LineWords {
     this.rejectCurlyQuote();
     const word = this.take(/^([^ \t]*)[ \t]*/);
     if (!/\s/.test(word)) return word;
-    throw new FieldError(`${quotedValue(word)} contains a non-ASCII space: type it again`);
+    throw new FieldError("a word contains a non-ASCII space: type it again");
   }
 
   last(): string {
@@ -66,7 +65,7 @@ class SpaceSeparatedWords implements LineWords {
     if (!/^["']/.test(this.rest)) return this.take(/^(.*)$/s);
     const value = this.quoted();
     if (this.isAtEnd) return value;
-    throw new FieldError(`${quotedValue(this.rest)} follows the quoted value: put quotes around all of it`);
+    throw new FieldError("text follows the quoted value: put quotes around all of it");
   }
 
   private rejectCurlyQuote(): void {
@@ -78,9 +77,7 @@ class SpaceSeparatedWords implements LineWords {
     if (doubleQuoted.test(this.rest))
       return this.take(doubleQuoted).replace(/\\(.)/gs, (escape, character) => (character === '"' ? '"' : escape));
     if (singleQuoted.test(this.rest)) return this.take(singleQuoted).replaceAll("\\", "\\\\");
-    throw new FieldError(
-      `the quote before ${JSON.stringify(withoutCredentials(this.rest).slice(1, 20))} is not closed, or closed inside of a word`,
-    );
+    throw new FieldError("a quote is not closed, or closed inside of a word");
   }
 
   private take(pattern: RegExp): string {

@@ -35,10 +35,10 @@ test("a counter keeps its lease, and a non-integer value is left unchanged", () 
     expect((await client.get("t"))?.lease).toBe(lease);
     for (const [value, says] of [
       ["9223372036854775807", "9223372036854775808 has more than 64 bits"],
-      ["5\n", 'its value is not an integer: "5\\x0a"'],
-      ["", 'its value is not an integer: ""'],
+      ["5\n", "its value is not an integer without blanks, separators or leading zeros"],
+      ["", "its value is not an integer"],
       ["hunter2", "its value is not an integer"],
-      ["007", 'its value is not an integer: "007"'],
+      ["007", "its value is not an integer without blanks, separators or leading zeros"],
     ] as const) {
       await client.put("t", value);
       const refused = await kv("incr", "t");

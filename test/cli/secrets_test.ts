@@ -157,12 +157,8 @@ test("the error of a parser hides the password in its input", () =>
       [`space add a --voters ${url.replace("x", ",")}`],
       [`backup info ${url.replace("x", '"')}`],
       ["kv import", `key,value,${url}\na,b,c`],
-      ["kv batch", `put a "${url}`],
       ["kv batch", `{"op":"put","key":"a","value":{"password":"${password}"},"lease":"${url}"}`],
-      ["kv txn", `then put a "b" ${url}`],
-      ["kv txn", `then\tput\ta\tb\t${url}`],
       ["kv txn", `if value a ${url}`],
-      ["kv txn", `value("a") = "${url}"`],
     ]) {
       const env = { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" };
       const { stdout, stderr } = await proa(line.split(" "), { env, stdin });

@@ -64,7 +64,7 @@ test("keywords are case-insensitive, and == is accepted for =", () => {
 });
 
 test("an invalid line is reported with the reason", () => {
-  expect(refusal("then put a 1\nput a 1")).toContain('line 2: it begins with "put"');
+  expect(refusal("then put a 1\nput a 1")).toContain("line 2: it does not begin with if, then or else");
   expect(refusal("if version a = x")).toContain("line 1: version must be compared with an integer");
   expect(refusal("then put-lease x a b")).toContain("expected put-lease ID KEY VALUE, with a numeric id");
   expect(refusal("then get a b")).toContain("an operation is");

@@ -20,7 +20,6 @@ import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { asProaError, invalidRequest, type ProaError } from "../../../src/lib/errors.ts";
 import { notUtf8 } from "../../../src/lib/text_encoding.ts";
-import { quotable } from "../../../src/lib/secrets.ts";
 
 /** A parsed input line: an operation or an error. */
 interface Item {
@@ -36,6 +35,9 @@ interface Outcome {
   readonly fields?: unknown;
   readonly isWrite?: boolean;
 }
+
+/** The line is not quoted, because it may be part of a secret. */
+const unknownOperationText = "it does not begin with put, get or del";
 
 export async function batch({ file, stopOnError }: RequestOf<"kv batch">, context: Context): Promise<void> {
   const tally = new Tally();
@@ -143,8 +145,7 @@ function fieldsOf(bytes: Uint8Array): unknown {
   if (!text.includes("\t")) return wordsOf(text);
   const [op = "", ...fields] = text.split("\t");
   const names = op === "put" ? ["key", "value"] : ["key"];
-  if (!["put", "get", "del"].includes(op))
-    throw invalidLineError(`it begins with ${JSON.stringify(quotable(op).slice(0, 20))}`);
+  if (!["put", "get", "del"].includes(op)) throw invalidLineError(unknownOperationText);
   // Spreadsheets pad all lines to the same number of fields.
   while (fields.length > names.length && fields.at(-1) === "") fields.pop();
   if (fields.length !== names.length) {
@@ -162,8 +163,7 @@ function fieldsOf(bytes: Uint8Array): unknown {
 function wordsOf(text: string): unknown {
   const words = lineWords(text);
   const op = words.next();
-  if (!["put", "get", "del"].includes(op))
-    throw invalidLineError(`it begins with ${JSON.stringify(quotable(op).slice(0, 20))}, not put, get or del`);
+  if (!["put", "get", "del"].includes(op)) throw invalidLineError(unknownOperationText);
   const key = jsonBytes("key", escapedField("key", words.next()));
   if (op !== "put" && words.isAtEnd) return { op, ...key };
   if (op !== "put" || words.isAtEnd)

@@ -5,7 +5,6 @@
 import { kvCommand, typedKey } from "./hints.ts";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
-import { escapeBytes } from "../../output/escape.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
@@ -75,17 +74,17 @@ function sum(key: Uint8Array, counter: Counter, by: bigint): string | ProaError 
   if (isNumber && BigInt.asIntN(64, next) === next) return String(next);
   const reason = isNumber
     ? `${String(next)} has more than 64 bits`
-    : `its value is not an integer${quoted(counter.value)}`;
+    : `its value is not an integer${formNote(counter.value)}`;
   return new ProaError("PRECONDITION_FAILED", `Cannot add to ${displayKey(key)}: ${reason}`, {
     hint: ["write a number first, without spaces or a newline: ", kvCommand("put", typedKey(key), [], ["0"])],
     revision: counter.modRevision,
   });
 }
 
-/** Quotes only a value that looks like a number, to show what is wrong with it. Any other value may be a secret. */
-function quoted(value: Uint8Array): string {
-  const isNumeric = value.length <= 40 && /^[\d\s.,+-]*$/.test(new TextDecoder().decode(value));
-  return isNumeric ? `: "${escapeBytes(value)}"` : "";
+/** Names the usual mistake without quoting the value, which may be a secret. */
+function formNote(value: Uint8Array): string {
+  const isNumeric = value.length <= 40 && /^[\d\s.,+-]+$/.test(utf8Text(value) ?? "");
+  return isNumeric ? " without blanks, separators or leading zeros" : "";
 }
 
 /**

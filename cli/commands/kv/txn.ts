@@ -16,7 +16,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 import { linesOf } from "../../../src/lib/text_encoding.ts";
 import type { Json } from "../../../src/api/types.ts";
-import { quotable, quotedValue, withoutCredentials } from "../../../src/lib/secrets.ts";
+import { quotedValue, withoutCredentials } from "../../../src/lib/secrets.ts";
 
 /** The largest request body that a node accepts. */
 const bodyBytesMax = 6 * 1024 * 1024;
@@ -85,14 +85,10 @@ export function txnOfLines(text: string): Fields {
     if (line.trim() === "" || line.trimStart().startsWith("#")) continue;
     try {
       const words = lineWords(line);
-      const typed = words.next();
-      const first = typed.toLowerCase();
+      const first = words.next().toLowerCase();
       if (first === "if") lists.compare.push(comparisonOf(words));
       else if (first === "then" || first === "else") lists[first].push(operationOf(words));
-      else
-        throw new FieldError(
-          `it begins with ${JSON.stringify(quotable(typed))}, not if, then or else${etcdSyntaxHint(line)}`,
-        );
+      else throw new FieldError(`it does not begin with if, then or else${etcdSyntaxHint(line)}`);
     } catch (error) {
       if (!(error instanceof FieldError)) throw error;
       throw usage(`line ${at + 1}: ${error.message}`);
@@ -109,7 +105,9 @@ function etcdSyntaxHint(line: string): string {
   const [, name = "", key = "", relation = "", operand = ""] =
     /^\s*(\w+)\("(.*)"\)\s*([=<>!]+)\s*"?(.*?)"?\s*$/.exec(line) ?? [];
   const target = targets.find((known) => name !== "" && known.startsWith(name));
-  return target === undefined ? "" : `: write if ${target} ${key} ${relation} ${withoutCredentials(operand)}`;
+  return target === undefined
+    ? ""
+    : `: write if ${target} ${key} ${relation} ${target === "value" ? "VALUE" : withoutCredentials(operand)}`;
 }
 
 function comparisonOf(words: LineWords): Fields {
