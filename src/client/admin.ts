@@ -241,7 +241,9 @@ export class Admin {
    * revision is rejected with COMPACTED if it is already compacted, and with FUTURE_REVISION if it does not exist yet.
    */
   async compact(revision?: number, options?: Options): Promise<Json<"compactResult">> {
-    this.checkOptions("compact", options ?? {}, "admin");
+    const repeatsRevision =
+      revision !== undefined && (options as { revision?: unknown } | undefined)?.revision === revision;
+    if (!repeatsRevision) this.checkOptions("compact", options ?? {}, "admin");
     const operationName = "compact the history";
     if (revision !== undefined) return this.call("POST /v1/compact", { body: { revision } }, operationName, options);
     // The status of a node may be behind, so the current revision comes from a linearizable read.
@@ -386,7 +388,9 @@ export class Admin {
 
 const specialKinds: Partial<Record<RouteName, CallKind>> = {
   "POST /v1/members": "memberChange",
-  "POST /v1/compact": "compact",
+  // A permission names its own space, which a program may mean by the option.
+  "POST /v1/roles": "spaceWrite",
+  "PATCH /v1/roles/{name}": "spaceWrite",
   "POST /v1/auth/token": "signIn",
   "POST /v1/join/tokens": "joinToken",
 };

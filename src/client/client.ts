@@ -34,7 +34,7 @@ import {
   type HistoryPage,
   type RangePage,
 } from "./keys/operations.ts";
-import { rangeOf, rangeToDelete, rangeToWatch, type Selection } from "./keys/selection.ts";
+import { rangeOf, rangeToDelete, rejectMisplacedSelection, rangeToWatch, type Selection } from "./keys/selection.ts";
 import { type RangeHistoryPage, readHistory } from "./keys/history.ts";
 import { searchPage } from "./keys/search.ts";
 import { momentOf } from "./keys/times.ts";
@@ -66,10 +66,9 @@ import {
   endpointOf,
   leaseFieldsOf,
   revisionOf,
-  unknownFieldError,
   wrongType,
 } from "./arguments.ts";
-import { checkConnectOptions, type OptionCheck, optionCheckOf } from "./options.ts";
+import { type OptionCheck, optionCheckOf } from "./options.ts";
 import { underRequestId } from "./repeats.ts";
 import { type ApplyConflict, applyObject, type ApplyOptions, type ApplyResult } from "./apply/from_object.ts";
 import { Updater } from "./keys/update.ts";
@@ -121,7 +120,9 @@ export class Client {
   /** Use `connect`, which supplies the platform. Throws a `NotAppliedError` for a malformed endpoint. */
   constructor(options: ConnectOptions, platform: Platform, choice?: ClusterChoice, authentication?: Authentication) {
     const { clock } = platform;
-    checkConnectOptions(options);
+    const checkConnection = optionCheckOf(options);
+    checkConnection("connect", options);
+    if (options.tls !== undefined) checkConnection("tls", options.tls);
     const { endpoints = defaultEndpoints, timeoutMs = timeoutMsDefault, repeatUnknown = true } = options;
     const addresses = endpoints.map((text) => endpointOf(text));
     if (addresses.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
@@ -224,9 +225,7 @@ export class Client {
   async deleteRange(selection: Selection, options: CallOptions & RepeatOptions = {}): Promise<DeleteResult> {
     const range = rangeToDelete(selection);
     this.checkOptions("deleteRange", options);
-    const misplaced = ["key", "prefix", "start", "end"].find((name) => name in options);
-    if (misplaced !== undefined && Object.keys(selection).length === 0)
-      throw unknownFieldError("deleteRange options", misplaced, "the selection is the first argument");
+    rejectMisplacedSelection(selection, options);
     return deleteResultOf(await this.run(underRequestId(deleteRangeOperation(range), options), options));
   }
 

@@ -1,10 +1,11 @@
 /** Connection options from the variables and contexts that the CLI uses. */
 import { durationMs } from "../lib/duration.ts";
 import type { ConnectOptions } from "./calls.ts";
-import { givenCredentials, withContext, type Variables } from "./contexts.ts";
+import { givenCredentials, readContexts, withContext, type Variables } from "./contexts.ts";
 import { splitEndpoints } from "../api/endpoints.ts";
 import { invalidCall } from "./outcomes.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
+import { unlessFailed } from "../lib/errors.ts";
 
 /**
  * The options of `connectFromEnv`. An option that is left out comes from the environment before its default applies.
@@ -47,12 +48,29 @@ export function optionsFromEnvironment(
   };
   return {
     ...options,
-    ...(context !== undefined && endpoints !== undefined && { context }), // calls may repeat it among their options
     ...(endpoints !== undefined && { endpoints }),
     ...(Object.keys(tls).length > 0 && { tls }),
     ...(token !== undefined && { credentials: { token } }),
     ...(user !== undefined && password !== undefined && { credentials: { user, password } }),
     ...(space !== undefined && { space }),
     ...(timeoutMs !== undefined && { timeoutMs }),
+  };
+}
+
+/** Tests whether a name is that of a saved context which gives another connection than `given` does. */
+export function otherContextTest(given: Omit<EnvironmentOptions, "env">, env: Variables): (name: string) => boolean {
+  const connectionOf = (options: typeof given): string | null =>
+    unlessFailed(() => {
+      const { endpoints, tls, credentials, space } = optionsFromEnvironment(options, env);
+      return JSON.stringify([endpoints, tls, credentials, space]);
+    });
+  let others: ReadonlySet<string> | undefined;
+  return (name) => {
+    others ??= new Set(
+      [...(unlessFailed(() => readContexts(env).contexts.keys()) ?? [])].filter(
+        (context) => context !== given.context && connectionOf({ context }) !== connectionOf(given),
+      ),
+    );
+    return others.has(name);
   };
 }

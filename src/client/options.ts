@@ -4,7 +4,7 @@
  */
 import { readClientEndpoint } from "../api/endpoints.ts";
 import { checkFields, type FieldType, hasType, type Shape, unknownFieldError } from "./arguments.ts";
-import type { ConnectOptions } from "./calls.ts";
+import { parseRequestId } from "../wire/mod.ts";
 
 /** What an option can change about a call. */
 type Aspect =
@@ -106,6 +106,8 @@ interface CallRules {
   readonly alsoTakes?: readonly OptionName[];
   /** The call rejects the other options that change one of these. */
   readonly aspects: readonly Aspect[];
+  /** Options of those aspects that cannot affect this call. */
+  readonly ignores?: readonly OptionName[];
   /** Replaces the neutral values of the table. */
   readonly neutral?: Readonly<Record<string, unknown>>;
 }
@@ -167,8 +169,10 @@ const callTable = {
   apply: {
     takes: [...limits, "dryRun", "ifRevision", "allowEmpty", "allowAnyPrefix", "requestId"],
     aspects: [...putting, "scope"],
+    ignores: ["author"],
   },
-  undo: { takes: limits, aspects: [...writing, "scope"] },
+  // A repeated undo changes nothing, so it needs no id, and accepts that of its apply.
+  undo: { takes: limits, aspects: [...writing, "scope"], ignores: ["requestId"] },
 
   grant: { takes: [...limits, "ttlMs", "id"], alsoTakes: repeatable, aspects: putting },
   revoke: { takes: limits, alsoTakes: repeatable, aspects: writing },
@@ -192,6 +196,7 @@ const callTable = {
   propose: { takes: [], alsoTakes: repeatable, aspects: ["write"] },
   /** The arguments of a write, in which an option is out of place. */
   argument: { takes: [], aspects: ["space", "write"] },
+  transaction: { takes: [], aspects: ["space", "write", "lease", "lifetime"] },
 } as const satisfies Readonly<Record<string, CallRules>>;
 
 export type CallKind = keyof typeof callTable;
@@ -199,27 +204,39 @@ export type CallKind = keyof typeof callTable;
 /** Throws INVALID_REQUEST unless a call of this kind accepts `options`. `what` names the call in the message. */
 export type OptionCheck = (kind: CallKind, options: unknown, what?: string) => void;
 
+/** `connectFromEnv` adds this option. It says whether a name is that of a saved context with another connection. */
+export const isOtherContext = Symbol("is other context");
+
 /** The check for the calls of a client that was created with the options `own`. */
 export function optionCheckOf(own: object): OptionCheck {
-  const connection = { ...own };
+  const connection: Fields = { ...own };
+  const noted = new Set<string>();
+  const note = (text: string): void => {
+    if (!noted.has(text)) console.warn(`proa: ${text}`);
+    noted.add(text);
+  };
   return (kind, options, what = kind) => {
     const shape = shapes[kind];
     if (shape !== undefined) checkFields(options, shape, `${what} options`, { otherNames: optionTable });
     const name = ignoredOption(kind, options, connection);
-    if (name === null) return;
-    const isConnection = ["connection", "space"].includes(optionOf(name)?.changes ?? "");
-    const reason = isConnection ? "it differs from the option of connect, so use another client" : unsupportedText;
-    throw unknownFieldError(`${what} options`, name, reason);
+    if (name !== null) {
+      const isConnection = ["connection", "space"].includes(optionOf(name)?.changes ?? "");
+      const reason = isConnection ? "it differs from the option of connect, so use another client" : unsupportedText;
+      throw unknownFieldError(`${what} options`, name, reason);
+    }
+    // Programs have fields of their own with these two names, so a value that may be such a field gets only a note.
+    const { requestId, context } = (options ?? {}) as Fields;
+    const call: CallRules = callTable[kind];
+    if (typeof requestId === "string" && call.alsoTakes === repeatable && isForeignId("requestId", requestId))
+      note("the field requestId is ignored, because it is neither the requestId of an error nor INDEX-NAME");
+    if (typeof context === "string" && !(isOtherContext in connection))
+      note("the field context is ignored, because only connectFromEnv reads contexts");
   };
 }
 
-/** Throws INVALID_REQUEST for a wrong type or a misspelling, and for a context that would be ignored. */
-export function checkConnectOptions(options: ConnectOptions): void {
-  const check = optionCheckOf({});
-  check("connect", options);
-  if (options.tls !== undefined) check("tls", options.tls);
-  if ("context" in options && typeof options.context === "string" && options.endpoints === undefined)
-    throw unknownFieldError("connect options", "context", "only connectFromEnv reads contexts");
+/** Whether a field is the id of something else, such as an HTTP request that the program serves. */
+function isForeignId(name: string, value: unknown): boolean {
+  return name === "requestId" && (typeof value !== "string" || parseRequestId(value) === null);
 }
 
 export const unsupportedText = "this call does not support it, and would do something else without it";
@@ -232,9 +249,9 @@ export function ignoredOption(kind: CallKind, options: unknown, connection: Fiel
     const option = optionOf(name);
     if (option?.changes === undefined || !call.aspects.includes(option.changes)) continue;
     const isTaken = (known: string): boolean => known === name;
-    if (call.takes.some(isTaken) || call.alsoTakes?.some(isTaken) === true) continue;
+    if ([call.takes, call.alsoTakes, call.ignores].some((names) => names?.some(isTaken) === true)) continue;
     const value = fields[name];
-    if (value === undefined || value === null) continue;
+    if (value === undefined || value === null || isForeignId(name, value)) continue;
     // A value of another type is a field of the program's own, but `dryRun: "true"` still asks for a dry run.
     if (option.changes !== "write" && !hasType(value, option.type)) continue;
     const isConnection = option.changes === "connection" || option.changes === "space";
@@ -245,7 +262,7 @@ export function ignoredOption(kind: CallKind, options: unknown, connection: Fiel
   return null;
 }
 
-type Fields = Readonly<Record<string, unknown>>;
+type Fields = Readonly<Record<string | symbol, unknown>>;
 
 const shapes: Readonly<Record<string, Shape | undefined>> = Object.fromEntries(
   Object.entries<CallRules>(callTable)
@@ -263,7 +280,7 @@ function optionOf(name: string): Option | undefined {
 /** Whether the value repeats what the client was created with, as it does if the program passes one object to both. */
 function isOwnConnection(name: string, value: unknown, own: Fields): boolean {
   if (name === "space") return value === (own[name] ?? "default");
-  if (name === "context") return value === own[name];
+  if (name === "context") return (own[isOtherContext] as ((name: unknown) => boolean) | undefined)?.(value) !== true;
   if (name === "endpoints") {
     const addresses = new Set(((own[name] ?? []) as readonly unknown[]).map(addressOf));
     return (value as readonly unknown[]).every((endpoint) => addresses.has(addressOf(endpoint)));

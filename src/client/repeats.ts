@@ -3,20 +3,16 @@ import { crc32 } from "../lib/checksum.ts";
 import { keyBytes, parseRequestId, type RequestId } from "../wire/mod.ts";
 import type { RepeatOptions } from "./calls.ts";
 import type { Operation } from "./operation.ts";
-import { invalidCall } from "./outcomes.ts";
 
-/** Null if the options have no id. `action` follows "Cannot" in the error for a malformed id. */
-export function requestIdOf({ requestId }: RepeatOptions, action: string): RequestId | null {
-  const given: unknown = requestId;
-  if (given === undefined || given === null) return null;
-  const id = typeof given === "string" ? parseRequestId(given) : null;
-  if (id !== null) return id;
-  throw invalidCall(`Cannot ${action}: requestId is malformed; it is the requestId of an error, or INDEX-NAME`);
+/** Null if the options have no id. A value of another form is a field of the program's own. */
+export function requestIdOf({ requestId }: RepeatOptions): RequestId | null {
+  return typeof requestId === "string" ? parseRequestId(requestId) : null;
 }
 
 /** `operation` under the request id of `options`, if they have one. */
 export function underRequestId<T>(operation: Operation<T>, options: RepeatOptions): Operation<T> {
-  if (options.requestId === undefined) return operation;
+  const id = requestIdOf(options);
+  if (id === null) return operation;
   const { kind, consistency, operationName, bytes, hasLargeValue = false } = operation;
   return {
     kind,
@@ -24,7 +20,7 @@ export function underRequestId<T>(operation: Operation<T>, options: RepeatOption
     operationName,
     bytes,
     hasLargeValue,
-    once: { id: requestIdOf(options, operationName), fingerprint: null },
+    once: { id, fingerprint: null },
     encode: (writer) => operation.encode(writer),
     decode: (reader) => operation.decode(reader),
   };

@@ -3,17 +3,20 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { optionTable } from "../../src/client/options.ts";
-import { connect } from "../../src/connect.ts";
+import { connect, connectFromEnv } from "../../src/connect.ts";
 import { serverOf } from "../../src/sim/world/incarnation.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
+import { commandsWith } from "../cli/in_process.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const ignore = () => undefined;
 
 /** No value of these changes what a write does to the store, unless the call takes the option. */
 const harmless = {
-  ...{ timeoutMs: 1000, signal: new AbortController().signal, env: {}, repeatUnknown: false },
-  ...{ ca: "x", cert: "x", mode: "x", clientCertificates: "x", key: "x", start: "x" },
+  ...{ timeoutMs: 1000, signal: new AbortController().signal, env: {}, context: {}, repeatUnknown: false },
+  ...{ ca: "x", cert: "x", mode: "x", clientCertificates: "x", key: "x", start: 1 },
   ...{ large: true, allowEmpty: true, allowAnyPrefix: true, consistency: "stale", limit: 1, skip: 1 },
   ...{ keysOnly: true, times: true, values: true, initial: true, previous: true, progress: true, shared: true },
   ...{ id: 77, name: "x", holders: 2, value: "x", command: "x" },
@@ -32,7 +35,7 @@ const scope = {
   only: "put",
 };
 const effective = {
-  ...{ endpoints: ["127.0.0.1:9"], tls: { ca: "x" }, credentials: { token: "x" }, context: "x", space: "staging" },
+  ...{ endpoints: ["127.0.0.1:9"], tls: { ca: "x" }, credentials: { token: "x" }, space: "staging" },
   ...{ dryRun: true, plan: true, ifAbsent: true, ifRevision: 1, requestId: "1-a", lease: 1, ttlMs: 5000, wait: false },
   ...scope,
 };
@@ -48,7 +51,7 @@ const applyOptions = ["dryRun", "ifRevision", "requestId"];
 const locking = Object.keys(scope);
 
 /** For each call: the call, the options that it honours, and the options that cannot affect it. */
-function writesOf({ client, applied, kept }) {
+function writesOf({ client, applied, kept, lock, registration }) {
   const { admin, lease } = client;
   const view = client.prefix("");
   const ofCluster = (call) => [call, [], wholeCluster];
@@ -62,8 +65,8 @@ function writesOf({ client, applied, kept }) {
     txn: [(o) => client.txn({ then: [{ put: "k/a", value: "2" }] }, o), ["requestId"], [...named, "ttlMs"]],
     update: [(o) => client.update("k/a", () => "2", o), [], named],
     incr: [(o) => client.incr("k/a", 1, o), ["requestId"], named],
-    apply: [(o) => client.apply("k/", { a: "2" }, o), applyOptions, ["wait"]],
-    undo: [(o) => applied.undo(o), [], ranged],
+    apply: [(o) => client.apply("k/", { a: "2" }, o), applyOptions, ["wait", "author"]],
+    undo: [(o) => applied.undo(o), [], [...ranged, "requestId"]],
     lock: [(o) => client.lock("l", o), ["ttlMs"], locking],
     tryLock: [(o) => client.tryLock("l", o), ["ttlMs"], [...locking, "wait"]],
     oncePer: [(o) => client.oncePer("l", 60_000, ignore, o), ["ttlMs", "wait"], locking],
@@ -73,11 +76,13 @@ function writesOf({ client, applied, kept }) {
     "view.delete": [(o) => view.delete("k/a", o), ["ifRevision", "requestId"], noPut],
     "view.update": [(o) => view.update("k/a", () => "2", o), [], named],
     "view.incr": [(o) => view.incr("k/a", 1, o), ["requestId"], named],
-    "view.apply": [(o) => client.prefix("k/").apply({ a: "2" }, o), applyOptions, ["wait"]],
+    "view.apply": [(o) => client.prefix("k/").apply({ a: "2" }, o), applyOptions, ["wait", "author"]],
     "lease.grant": [(o) => lease.grant({ ttlMs: 9000, ...o }), ["ttlMs", "requestId"], named],
     "lease.renew": [(o) => lease.renew(kept.id, o), ["requestId"], noPut],
     "lease.revoke": [(o) => lease.revoke(kept.id, o), ["requestId"], noPut],
     "lease.keepAlive": ofSpace((o) => lease.keepAlive(kept.id, o)),
+    "lock.release": ofSpace((o) => lock.release(o)),
+    "registration.release": ofSpace((o) => registration.release(o)),
     "kept.revoke": ofSpace((o) => kept.revoke(o)),
     "admin.addLearner": ofMembers((o) => admin.addLearner(serverOf(4), o)),
     "admin.promote": ofMembers((o) => admin.promote(4, o)),
@@ -101,8 +106,8 @@ function writesOf({ client, applied, kept }) {
     "admin.addUser": ofCluster((o) => admin.addUser({ name: "u", password: null }, o)),
     "admin.changeUser": ofCluster((o) => admin.changeUser("u", { password: null }, o)),
     "admin.removeUser": ofCluster((o) => admin.removeUser("u", o)),
-    "admin.addRole": ofCluster((o) => admin.addRole({ name: "r" }, o)),
-    "admin.changeRole": ofCluster((o) => admin.changeRole("r", {}, o)),
+    "admin.addRole": ofSpace((o) => admin.addRole({ name: "r" }, o)),
+    "admin.changeRole": ofSpace((o) => admin.changeRole("r", {}, o)),
     "admin.removeRole": ofCluster((o) => admin.removeRole("r", o)),
     "admin.scrub": ofCluster((o) => admin.scrub(o)),
     "admin.revokeJoinToken": ofCluster((o) => admin.revokeJoinToken("t", o)),
@@ -156,7 +161,8 @@ test("the table has every option of the library, and this file has every option 
 
 test("every write rejects each option that it does not honour, unless the option cannot affect it", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
-    const writes = writesOf(await fixtureOf(client));
+    const fixture = await fixtureOf(client);
+    const writes = writesOf({ ...fixture, lock: await client.lock("l"), registration: await client.register("r", "") });
     client.close(); // so a call that accepts its options fails at its first request, and a rejection precedes every request
     const isRejected = (call, options) =>
       (async () => call(options))().then(
@@ -254,7 +260,9 @@ test("an option in the wrong argument is rejected", () =>
       () => client.txn({ then: [{ delete: "a", dryRun }] }),
       () => client.txn({ then: [{ delete: "a" }], space: "staging" }),
       () => client.txn({ then: [{ delete: "a", space: "staging" }] }),
+      () => client.txn({ then: [{ put: "a", value: "2" }], lease: 1 }),
       () => client.deleteRange({ prefix: "a", dryRun }),
+      () => client.deleteRange({ prefix: "a" }, { start: "ab" }),
       () => admin.addLearner({ id: 2, replicate: "127.0.0.1:4002", dryRun }),
       () => admin.createSpace({ name: "s", dryRun }),
       () => admin.addUser({ name: "u", password: null, dryRun }),
@@ -262,7 +270,7 @@ test("an option in the wrong argument is rejected", () =>
       () => admin.changeSettings({ history_revisions: 5000, dryRun }),
     ];
     await client.put("a", "1");
-    for (const call of calls) expect((await rejection(call())).message).toMatch(/dryRun|space/);
+    for (const call of calls) expect((await rejection(call())).message).toMatch(/dryRun|space|"lease"|"start"/);
     expect((await client.get("a"))?.text).toBe("1");
   }));
 
@@ -276,3 +284,37 @@ test("one object can hold the options of connect and of a call", () =>
     for (const call of [() => client.get("app/a", options), () => staging.put("a", "1", { space: "default" })])
       expect((await rejection(call())).message).toContain('"space"; it differs from the option of connect');
   }));
+
+test("a program's own requestId and context are ignored with one warning each", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const [warn, warnings] = [console.warn, []];
+    console.warn = (text) => warnings.push(text);
+    try {
+      for (const requestId of ["0b0e4c0e-8f5d-4c57-9d1c-3f4b6a7e2a10", 17]) {
+        const request = { requestId, context: "checkout" };
+        await client.put("a", "1", request);
+        await client.incr("a", 1, request);
+        await (await client.lock("l", request)).release();
+      }
+    } finally {
+      console.warn = warn;
+    }
+    expect(await client.get("a")).toMatchObject({ version: 4 });
+    expect(warnings.map((text) => /the field (\w+)/.exec(text)[1])).toEqual(["requestId", "context"]);
+    const revision = await client.revision();
+    expect((await client.admin.compact(revision, { revision })).compacted_revision).toBe(revision);
+  }));
+
+test("a call rejects a saved context with another connection", () =>
+  inTempDirectory((home) =>
+    withSingleNode(async ({ endpoint }) => {
+      const env = { HOME: home };
+      await commandsWith({ env })(`proa context add main --use -e ${endpoint}`);
+      await commandsWith({ env })(`proa context add staging -e ${endpoint} --space staging`);
+      using client = connectFromEnv({ env, timeoutMs: 30_000 });
+      expect((await rejection(client.put("a", "1", { context: "staging" }))).message).toContain(
+        '"context"; it differs',
+      );
+      for (const context of ["main", "checkout"]) expect((await client.put("a", "1", { context })).ok).toBe(true);
+    }),
+  ));

@@ -89,7 +89,9 @@ export async function applyObject(
   const puts = putsOf(prefix, values);
   if (puts.length === 0 && !allowEmpty)
     throw invalidCall("Cannot apply: the object has no values; the option allowEmpty deletes the whole prefix");
-  const requestId = requestIdOf(options, "apply");
+  const requestId = requestIdOf(options);
+  if (requestId === null && options.requestId !== undefined)
+    throw invalidCall("Cannot apply: requestId is malformed; it is the requestId of an error, or INDEX-NAME");
   const start = bytesOf(prefix);
   const request = { prefix: start, puts, dryRun, requestId, ifRevision: checkedRevision(options.ifRevision) };
   const outcome = await applyKeys({ store: client, clock }, request, options);

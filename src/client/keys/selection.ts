@@ -2,7 +2,7 @@
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import type { KeyRange } from "../../wire/mod.ts";
 import { bytesOf, type Bytes } from "./key_value.ts";
-import { checkFields, noOtherFields } from "../arguments.ts";
+import { checkFields, noOtherFields, unknownFieldError } from "../arguments.ts";
 import { invalidCall } from "../outcomes.ts";
 
 /** The keys with a prefix, or the keys with `start` ≤ key < `end`; `{}` is every key. */
@@ -54,4 +54,17 @@ export function rangeToWatch(selection: Selection | { readonly key: Bytes }): Ke
   }
   const start = bytesOf(selection.key);
   return { start, end: successor(start) };
+}
+
+/** Throws INVALID_REQUEST if the options of a range delete hold a bound that its selection lacks. */
+export function rejectMisplacedSelection(selection: Selection, options: object): void {
+  const [given, fields] = [selection, options] as Readonly<Record<string, unknown>>[];
+  const isEverything = Object.keys(selection).length === 0;
+  const misplaced = ["key", "prefix", "start", "end"].find((name) => {
+    if (isEverything) return name in options;
+    const value = fields?.[name];
+    return name !== "key" && (typeof value === "string" || value instanceof Uint8Array) && value !== given?.[name];
+  });
+  if (misplaced !== undefined)
+    throw unknownFieldError("deleteRange options", misplaced, "the selection is the first argument");
 }

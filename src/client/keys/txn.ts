@@ -118,7 +118,7 @@ export function txnOperation(txn: Txn, { large = false }: SizeOptions = {}): Ope
 
 /** Rejects an option such as `dryRun` inside a transaction that {@link txnOperation} has accepted. */
 export function checkMisplacedOptions(txn: Txn, check: OptionCheck): void {
-  check("argument", { ...txn, if: undefined }, "transaction");
+  check("transaction", { ...txn, if: undefined });
   for (const step of [...(txn.then ?? []), ...(txn.else ?? [])]) check("argument", step, "transaction step");
 }
 

@@ -71,7 +71,7 @@ export class Updater {
   /** Adds to a counter. Waiting increments share one write; a commit for each would make a burst time out. */
   async add(key: Uint8Array, increment: Increment, options: CallOptions & RepeatOptions): Promise<number | bigint> {
     this.store.checkOptions("incr", options);
-    const id = requestIdOf(options, `add to ${displayKey(key)}`);
+    const id = requestIdOf(options);
     const isShared = id === null && options.timeoutMs === undefined && options.signal === undefined;
     const name = percentEncode(key);
     let batch = isShared ? this.bursts.get(name) : undefined;

@@ -92,7 +92,9 @@ export class Lock {
    * Releases the lock. Idempotent. Rejects if the cluster does not respond; the lock then expires with its lease. Release
    * a lost lock too: that deletes a detached key, which would never expire.
    */
-  release(): Promise<void> {
+  release(): Promise<void>;
+  async release(options?: unknown): Promise<void> {
+    this.session.sessions.client.checkOptions("plainWrite", options, "release");
     return this.session.release();
   }
 

@@ -81,7 +81,9 @@ export class Registration {
   }
 
   /** Removes the key, unless another client has it. Idempotent. Rejects if the cluster does not respond. */
-  async release(): Promise<void> {
+  release(): Promise<void>;
+  async release(options?: unknown): Promise<void> {
+    this.sessions.client.checkOptions("plainWrite", options, "release");
     this.releasing.abort();
     await Promise.all([this.session.release(), this.writer.release()]);
   }

@@ -23,7 +23,7 @@ import { grantOperation, leaseQueryOperation, renewOperation, revokeOperation } 
 import { LeaseValidity } from "./validity.ts";
 
 /** The client methods that a session uses. */
-export interface SessionClient extends OperationRunner, Pick<KeyStore, "put" | "scan" | "watch"> {
+export interface SessionClient extends OperationRunner, Pick<KeyStore, "checkOptions" | "put" | "scan" | "watch"> {
   range(selection: Selection, options: RangeOptions): Promise<RangePage>;
 }
 
@@ -155,7 +155,7 @@ export class LeaseSession {
 
   /** `sentAt`: when the request was sent that granted or renewed the lease. */
   constructor(
-    private readonly sessions: LeaseSessions,
+    readonly sessions: LeaseSessions,
     private readonly terms: SessionTerms,
     { lease, sentAt, pin }: { readonly lease: GrantedLease; readonly sentAt: number; readonly pin: HistoryPin },
   ) {
