@@ -144,7 +144,11 @@ export class Client {
       space: checkedSpace(options.space),
       closing: this.closing.signal,
     };
-    this.httpOptions = { ...target, onLevelRaised: levelListener(options.onLevelRaised) };
+    this.httpOptions = {
+      ...target,
+      onLevelRaised: levelListener(options.onLevelRaised),
+      onServed: (http, endpoint) => this.router.learnFrom(http, endpoint),
+    };
     this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });
     this.sessions = new LeaseSessions(this, platform, this.timeoutMs, this.router);
     this.lease = new ClientLeases(this.sessions, this.checkOptions);

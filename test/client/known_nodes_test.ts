@@ -25,6 +25,19 @@ for (const fault of ["kill", "pause", "isolate"]) {
     }));
 }
 
+for (const [name, call] of Object.entries({
+  admin: (client) => client.admin.roles(),
+  search: (client) => client.range({}, { search: "a" }),
+})) {
+  test(`a client that has only used ${name} knows the other nodes`, () =>
+    inVirtualTime(async ({ cluster, follower }) => {
+      using client = connect({ endpoints: [follower.endpoint], timeoutMs: 20_000 });
+      const first = await call(client);
+      cluster.kill(follower.id);
+      expect(await call(client)).toEqual(first);
+    }));
+}
+
 test("an address that the cluster has listed is not used once it belongs to another cluster", () =>
   inVirtualTime(async ({ cluster, leader, follower, other }) => {
     using client = connect({ endpoints: [leader.endpoint], timeoutMs: 3000 });

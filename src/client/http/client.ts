@@ -47,6 +47,8 @@ export interface HttpClientOptions {
   readonly clusters?: ClusterChoice;
   /** Called if the request for `path` has raised the feature level, even if it has failed afterwards. */
   readonly onLevelRaised?: (level: number, path: string) => void;
+  /** Awaited after `endpoint` has served a request. */
+  readonly onServed?: (client: HttpClient, endpoint: string) => Promise<void>;
 }
 
 export interface ClientRequest extends HttpRequest {
@@ -242,8 +244,10 @@ export class HttpClient {
       round: (attemptMs) => this.round(state, discovery, attemptMs),
       remainingMs: (rounds) => (rounds > 1 && discovery.allFailedPermanently ? 0 : this.remainingMs()),
     });
-    if (response !== null) return response;
-    throw state.attempts.isUncertain ? uncertainError(state) : this.finalError(request, discovery);
+    if (response === null)
+      throw state.attempts.isUncertain ? uncertainError(state) : this.finalError(request, discovery);
+    await this.options.onServed?.(this, response.endpoint);
+    return response;
   }
 
   /** Before the first request, asks all endpoints for their cluster. An endpoint that hangs delays this only briefly. */

@@ -18,6 +18,7 @@ import { type History, historyOf } from "../history_pin.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
 import { pause } from "../../lib/sleep.ts";
 import { hasHostNames, resolveEndpoints } from "../host_names.ts";
+import type { HttpClient } from "../http/client.ts";
 
 /** The timers that a client needs. */
 export type ClientClock = Platform["clock"];
@@ -36,6 +37,10 @@ export interface EndpointRouterOptions {
   readonly closing: AbortSignal;
   readonly onConnectionChange?: ((error: ProaError | null) => void) | undefined;
 }
+
+/** How often a client that calls only over HTTP asks for the list of nodes, and how long that may delay a call. Milliseconds. */
+const learningIntervalMs = 60_000;
+const learningTimeoutMs = 500;
 
 /** What a client knows about its connection. */
 export type ConnectionState = Pick<EndpointRouter, "level" | "outageError">;
@@ -91,6 +96,7 @@ export class EndpointRouter {
   private readonly connections = new Map<string, RpcConnection>();
   /** The latest status of each endpoint. It lists the addresses of the other nodes. */
   private readonly learned = new Map<string, NodeReport>();
+  private nextLearningAt = 0;
   private current: Candidate | null = null;
   private candidates: Candidate[] = [];
   /** Ends the wait of the current round. */
@@ -133,6 +139,18 @@ export class EndpointRouter {
   /** Every node that the client knows: the configured endpoints, and then the addresses that their cluster lists. */
   get endpoints(): readonly string[] {
     return [...new Set([...this.options.endpoints, ...this.listedEndpoints()])];
+  }
+
+  /** Learns the other nodes from a node that has served a call over HTTP, unless the router's own connection lists them. */
+  async learnFrom(http: HttpClient, endpoint: string): Promise<void> {
+    const now = this.options.clock.now();
+    if (this.current !== null || now < this.nextLearningAt) return;
+    this.nextLearningAt = now + learningIntervalMs;
+    const timeoutMs = Math.min(learningTimeoutMs, http.remainingMs());
+    const report = await http.tryCall(endpoint, "GET /api/status", {}, timeoutMs);
+    if (!Array.isArray(report?.servers) || report.removed) return;
+    if (this.options.clusters.isChosen(report.cluster_id)) this.learned.clear();
+    this.learned.set(endpoint, report);
   }
 
   /** Why the client has no usable node; null unless a search has failed since its last route. */
