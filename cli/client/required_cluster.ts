@@ -1,6 +1,6 @@
 /**
- * Implements `--cluster-id`: finds the connection to that cluster, and rejects every other cluster. No node gets a
- * password or a token before it has reported the id of that cluster.
+ * Implements `--cluster-id`: finds the connection to that cluster, and rejects every other cluster. The search
+ * for a connection sends no password or token.
  */
 import type { Context, Environment, Globals } from "../context.ts";
 import { type GlobalInput, resolveGlobals } from "../parser/global_options.ts";
@@ -74,7 +74,7 @@ export async function selectConnection(clusterId: string, flags: GlobalInput, en
  * command that only reads reports an outage itself, and one that waits also waits for the first response.
  */
 export async function requireCluster(clusterId: string, command: Command, context: Context): Promise<void> {
-  const client = clientOf({ ...context, authentication: { ...context.authentication, authorization: null } });
+  const client = clientOf(context); // with the credentials, which a reverse proxy may require
   const ask = (): Promise<HttpResponse> =>
     client.read({ ...requestOf("GET /livez", {}), operationName: "identify the cluster" });
   let response = await (command.readsOnly === true ? ask().catch(nullIfFailed) : ask());
@@ -85,9 +85,9 @@ export async function requireCluster(clusterId: string, command: Command, contex
   if (response === null) return;
   const { endpoint, headers } = response;
   let found = clusterReportIn(headers);
-  // Compatibility (0.6.0): only the status has the lineage, and it needs the credentials.
+  // Compatibility (0.6.0): only the status has the lineage.
   if (found !== null && !found.lineage && clusterId.includes("-") && namesCluster(clusterId, found))
-    found = await clientOf(context).call("GET /api/status", {}, "identify the cluster");
+    found = await client.call("GET /api/status", {}, "identify the cluster");
   if (found !== null && namesCluster(clusterId, found)) return;
   const actual = found === null ? "does not identify its cluster" : `belongs to the cluster ${shortClusterId(found)}`;
   throw new ProaError("DATA_FOREIGN", `The command is for the cluster ${clusterId}, but ${endpoint} ${actual}`, {

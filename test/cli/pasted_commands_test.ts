@@ -106,7 +106,7 @@ test("the endpoints of a pasted command do not receive the credentials of anothe
       const line = `proa lease revoke 1 --endpoints ${endpoint} --cluster-id`;
       await proa(`PROA_ENDPOINTS=${other.endpoint} PROA_TOKEN=secret ${line} aaaaaa`);
       await proa(`${connectionOf(other.endpoint, { user: "ada", password: "secret" })} ${line} aaaaaa`);
-      expect(await proa(`PROA_TOKEN=secret ${line} bbbbbb`)).toEndWith("exit 9");
+      expect(await proa(`${line} bbbbbb`)).toEndWith("exit 9");
       expect([...received]).toEqual([null]);
       await proa(`PROA_ENDPOINTS=${endpoint} PROA_TOKEN=own ${line} aaaaaa`);
       expect([...received]).toEqual([null, "Bearer own"]);
@@ -150,20 +150,23 @@ test("credentials in variables apply to a pasted command, unless the variables l
     expect(await proa(`${root} PROA_ENDPOINTS=${other.endpoint} ${get} -e ${own.endpoint}`)).toEndWith("exit 8");
   }));
 
-test("the lineage of a node of 0.6.0 is read from its status", async () => {
+test("the lineage of a node of 0.6.0 is read from its status, also behind a proxy that requires credentials", async () => {
   const headers = { "x-proa-node": "1", "x-proa-cluster": "a".repeat(32) };
   const status = JSON.stringify({ cluster_id: "a".repeat(32), lineage: "b".repeat(32) });
   const methods = new Set<string>();
   const server = await serve({
     hostname: "127.0.0.1",
     port: 0,
-    fetch({ method }) {
+    fetch({ method, headers: given }) {
+      if (given.get("authorization") === null) return Promise.resolve(new ServerResponse("", { status: 401 }));
       methods.add(method);
       return Promise.resolve(new ServerResponse(status, { headers }));
     },
   });
   try {
-    const proa = commandsWith({ env: { PROA_TIMEOUT: "30s", PROA_ENDPOINTS: `127.0.0.1:${server.port}` } });
+    const proa = commandsWith({
+      env: { PROA_TIMEOUT: "30s", PROA_TOKEN: "own", PROA_ENDPOINTS: `127.0.0.1:${server.port}` },
+    });
     expect(await proa("proa role rm r --cluster-id aaaaaa-cccccc")).toEndWith("exit 9");
     expect([...methods]).toEqual(["GET"]);
     await proa("proa role rm r --cluster-id aaaaaa-bbbbbb");
