@@ -11,7 +11,7 @@ import { connectionFlags, connectionFlagsForOthers } from "./connection_options.
 import { connectionSettings } from "./contexts.ts";
 import { withPortDiagnosis } from "./replicate_ports.ts";
 import { stoppedNodeHint } from "./stopped_node.ts";
-import { clientCommandOf, targetFlags, withConnection } from "./suggested_commands.ts";
+import { clientCommandOf, identifyClusterFor, targetFlags, withConnection } from "./suggested_commands.ts";
 import { connectionVariable, readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
 import { type Flag, mapCommands } from "../../src/lib/connected_command.ts";
@@ -43,6 +43,7 @@ export async function explain(thrown: ProaError, failed: FailedCommand): Promise
   if (!failed.isClient) return error;
   const parts = [(await hintForCause(error, failed)) ?? error.hintParts].flat();
   if (parts.length === 0) return error;
+  if (error.attempts.length === 0) await identifyClusterFor(parts, failed.context);
   // The cluster that has responded is not the one that the user wants.
   const target = error.reason === "other_cluster" ? [] : targetFlags(parts, failed.context);
   const rendered = mapCommands(parts, (command) => render(command, error, { ...failed, target }));

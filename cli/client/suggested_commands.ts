@@ -11,11 +11,15 @@ import {
   mapCommands,
   withFlags,
 } from "../../src/lib/connected_command.ts";
-import { type Hint, hintText, type SuggestedCommand } from "../../src/lib/errors.ts";
+import { type Hint, hintText, nullIfFailed, type SuggestedCommand } from "../../src/lib/errors.ts";
 import { commands } from "../commands/index.ts";
 import type { Context } from "../context.ts";
 import { clusterFlag, connectionFlags } from "./connection_options.ts";
 import { type Command, traitsOf } from "../parser/command.ts";
+import { clientOf } from "./client.ts";
+import { requestOf } from "../../src/api/build_request.ts";
+
+const identifyTimeoutMs = 1000;
 
 /** Prints a note that suggests a command. */
 export function noteCommand(note: Hint, context: Context): void {
@@ -35,14 +39,25 @@ export function connectedText(hint: Hint, context: Context): string {
 export function targetFlags(hint: Hint, context: Context): readonly Flag[] {
   const { space, endpoints, context: name } = context.globals;
   const cluster = clusterFlag(context);
-  const mayChange = commandsIn(hint).some((command) => {
+  if (!mayChange(hint) && (endpoints === null || cluster === null)) return [];
+  const spaceFlag: Flag = ["--space", space ?? "default"];
+  if (cluster !== null) return [spaceFlag, cluster];
+  if (name !== undefined) return [["--context", name], spaceFlag];
+  return endpoints === null ? [spaceFlag] : [["--endpoints", endpoints.join(",")], spaceFlag];
+}
+
+/** Asks for the id of the cluster if `hint` needs it, and the command has failed before its first request. */
+export async function identifyClusterFor(hint: Hint, context: Context): Promise<void> {
+  if (!mayChange(hint) || clusterFlag(context) !== null) return;
+  const client = clientOf(context, { deadline: performance.now() + identifyTimeoutMs });
+  await client.read({ ...requestOf("GET /livez", {}), operationName: "identify the cluster" }).catch(nullIfFailed);
+}
+
+function mayChange(hint: Hint): boolean {
+  return commandsIn(hint).some((command) => {
     const declared = clientCommandOf(command);
     return declared !== undefined && declared.readsOnly !== true;
   });
-  if (!mayChange && (endpoints === null || cluster === null)) return [];
-  const spaceFlag: Flag = ["--space", space ?? "default"];
-  if (cluster !== null) return [spaceFlag, cluster];
-  return name === undefined ? [spaceFlag] : [["--context", name], spaceFlag];
 }
 
 /** Adds the flags that the command takes and does not have yet. A command that is no client stays as it is. */

@@ -19,7 +19,7 @@ import { ignoredColumns, pairsOfTable, tableNoteTexts } from "./table_pairs.ts";
 import { type Line, linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
 import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
-import { forShell, quoteWord } from "../../src/lib/shell_quote.ts";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
 import { readDocument, type DocumentOptions } from "./documents.ts";
 import { quotable, withoutCredentials } from "../../src/lib/secrets.ts";
@@ -123,10 +123,7 @@ const formatHints: readonly (readonly [RegExp, Hint])[] = [
   [/^</, "it is an HTML page, possibly an error page"],
 ];
 
-const addHeaderHint = forShell<ProaError["hintParts"]>({
-  posix: ["for a table without a header: (echo key,value; cat FILE) | ", proa`kv import`],
-  windows: ["for a table without a header, add the first line key,value"],
-});
+const addHeaderHint = "for a table without a header, add the first line key,value";
 
 /** The first line that is neither empty nor a comment, and its number. */
 interface FirstLine {
@@ -145,12 +142,9 @@ function noKeyColumnError(
     value === undefined
       ? `a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between`
       : `select the columns, as in --key-column ${quoteWord(key)} --value-column ${quoteWord(value)}`;
-  const hint = [`it begins with ${JSON.stringify(shown)}; ${suggestion}; `, ...addHeaderHint];
+  const hint = [`it begins with ${JSON.stringify(shown)}; ${suggestion}; `, addHeaderHint];
   const reason = `the table has no column called ${keyColumn}`;
-  const discreet = badLine(line, reason, [
-    "select the columns with --key-column and --value-column; ",
-    ...addHeaderHint,
-  ]);
+  const discreet = badLine(line, reason, ["select the columns with --key-column and --value-column; ", addHeaderHint]);
   return new QuotingError(discreet, badLine(line, reason, hint));
 }
 
@@ -158,7 +152,7 @@ function unknownFormatError({ first, line }: FirstLine): ProaError {
   const shown = JSON.stringify(withoutCredentials(first).slice(0, 40));
   const hint = formatHints.find(([form]) => form.test(first))?.[1] ?? [
     "specify the format with --from, or the columns of a table with --key-column and --value-column; ",
-    ...addHeaderHint,
+    addHeaderHint,
   ];
   const reason = "it is not a JSON object, a table header or NAME=VALUE";
   return new QuotingError(badLine(line, reason, hint), badLine(line, `${reason}: ${quotable(shown)}`, hint));

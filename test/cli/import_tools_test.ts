@@ -113,7 +113,7 @@ test("unsupported output of another tool is rejected with a command that produce
     ['"ClusterID" : 1\n"Key" : "a"\n', "-w json"],
     ['1) "a"\n2) "b"\n', "redis-cli --json"],
     ["Error: connection refused\n", "--from"],
-    ["a,1\nb,2\n", "(echo key,value; cat FILE)"],
+    ["a,1\nb,2\n", "add the first line key,value"],
   ] as const) {
     expect([content, await importedFrom(content)]).toEqual([content, expect.stringContaining(remedy) as string]);
   }

@@ -179,7 +179,7 @@ test("the voters and observers of a new cluster must match the server list", () 
     expect(existsSync(data)).toBe(false);
   }));
 
-test("invalid arguments are rejected before any node is contacted", async () => {
+test("invalid arguments are rejected before any request but that for the cluster id of a hint", async () => {
   await withServers([foreignNode(() => ok({}))], async ({ endpoint, requests }) => {
     const wrong: readonly (readonly [args: readonly string[], says: string])[] = [
       [["add", "4"], "address"],
@@ -199,6 +199,6 @@ test("invalid arguments are rejected before any node is contacted", async () => 
       expect([args, status, stdout, stderr.includes(says) ? says : stderr]).toEqual([args, 2, "", says]);
       expect(stderr).toContain("hint: ");
     }
-    expect(requests).toEqual([]);
+    expect(requests.filter((request) => request !== "GET /livez")).toEqual([]);
   });
 });

@@ -79,6 +79,15 @@ test("a pasted command uses the one saved context of its cluster", () =>
     expect(await values()).toBe("1 2 2 2");
   }));
 
+test("a hint names the cluster although the command has failed before its first request", () =>
+  withTwoClusters(otherId, async ({ own, other, proa, printer }) => {
+    const hintAt = async (endpoint: string) =>
+      /proa kv put .*/.exec(await printer(`${connectionOf(endpoint)} proa kv put app/v @missing`))[0];
+    expect(await proa(`PROA_ENDPOINTS=${other.endpoint} ${await hintAt(own.endpoint)}`, "3")).toEndWith("exit 9");
+    const closed = await closedEndpoint();
+    expect(await hintAt(closed)).toContain(`--endpoints ${closed}`);
+  }));
+
 test("a hint that only reads names a cluster and a space that were chosen", () =>
   withTwoClusters(otherId, async ({ own, other, proa, printer }) => {
     await printer(`proa kv put app/own 1 -e ${own.endpoint} --space prod`);
