@@ -296,9 +296,12 @@ function mistakeOf({ code, path, parser }: ParserExit, argv: readonly string[]):
     };
   }
   const word = args[expected.length] ?? "";
-  // An extra word after the name of a user is most likely a password.
+  // An extra word after the name of a user is most likely a password, and one after a value is part of that value.
   const mayBePassword =
-    parent?.name() === "user" || parent?.name() === "auth" || argv[argv.indexOf(word) - 2] === "--user";
+    expected.at(-1)?.name() === "value" ||
+    parent?.name() === "user" ||
+    parent?.name() === "auth" ||
+    argv[argv.indexOf(word) - 2] === "--user";
   const shown = mayBePassword ? secretMark : quotable(word);
   if (commands.length === 0) return { kind: "other", text: `unexpected argument '${shown}'` };
   const names = code === "commander.unknownCommand" ? commands.map((command) => command.name()) : [];

@@ -5,6 +5,7 @@ import { seededRandom } from "../../src/lib/random.ts";
 import { repeatCommand } from "../helpers/repeat_command.ts";
 import { firstSeed } from "../helpers/seeds.ts";
 import { messagesOf } from "./imported.ts";
+import { commandsWith } from "./in_process.ts";
 
 const marker = "Zq7Plum";
 const url = `postgres://ada:${marker}@db:5432/shop`;
@@ -67,4 +68,21 @@ test("no message quotes the password of a URL that stands in the place of a name
     ["toml", '"§/a" = 1\n["§"]\na = 2'],
   ] as const)
     expect([template, await leaksOf(template.replaceAll("§", url), format)]).toEqual([template, []]);
+});
+
+test("the errors of put, batch and txn quote no value", async () => {
+  const proa = commandsWith({ env: { PROA_ENDPOINTS: "127.0.0.1:1" } });
+  const values = ["'it's-SECRET'", '"SECRET', '"a" SECRET', "C:\\SECRET\\new"];
+  const outputs = [
+    await proa("proa kv put a correct SECRET"),
+    await proa("proa kv txn", 'value("a") = "SECRET"\n'),
+    await proa("proa kv txn", "PASSWORD=SECRET\n"),
+    await proa(
+      "proa kv batch",
+      ["PASSWORD=SECRET", "put\ta\tb\tSECRET", ...values.map((value) => `put a ${value}`)].join("\n"),
+    ),
+  ];
+  for (const value of values) outputs.push(await proa("proa kv txn", `then put a ${value}\n`));
+  for (const output of outputs) expect(output).toEndWith("exit 2");
+  expect(outputs.filter((output) => output.includes("SECRET"))).toEqual([]);
 });
