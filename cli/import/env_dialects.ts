@@ -12,6 +12,7 @@ export const envNoteTexts = {
   innerQuotes: "quotes inside the value were kept, although a shell removes them",
   backticks: "backticks were read as quotes, although other programs keep them or run the text",
   blanks: "blanks around the value were removed, although docker --env-file keeps them",
+  assignment: "a second NAME=VALUE was kept in the value, although a shell reads it as another variable",
   joined: "lines without quotes were joined, although other programs read only the first",
 } as const;
 
@@ -29,6 +30,7 @@ export function notesOfUnquoted(written: string, value: string): readonly EnvNot
     comment: /^\s*#+[^#\s]/.test(comment) || written.startsWith("#") !== value.startsWith("#"),
     innerQuotes: /["']/.test(value),
     blanks: !comment.includes("#") && written !== written.trimEnd(),
+    assignment: /\s[A-Za-z_]\w*=/.test(value),
     joined: written.includes("\n"),
   });
 }

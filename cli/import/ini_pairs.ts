@@ -29,6 +29,7 @@ const noteTexts = {
   marker: "a ; or # was kept as part of the value",
   repeated: "the values of a repeated name were stored as a JSON list",
   backslash: "backslashes inside quotes were kept as written",
+  quotes: "the quotes around a value were removed, although Python keeps them",
   joined: "a line was joined to the value above it",
   reference: "a reference to another value was not expanded",
   inherited: "a value of [DEFAULT] was not copied to the other sections",
@@ -61,7 +62,8 @@ export function readIni(text: string, file = "-"): IniDocument {
     pairOf({ key, value: isList ? JSON.stringify(values) : values[0] }, line),
   );
   const hasOtherSections = entries.some(({ key }) => !key.startsWith("DEFAULT/"));
-  for (const { key, line, value } of entries) {
+  for (const { key, line, value, isQuoted } of entries) {
+    if (isQuoted) reader.notes.add("quotes", line);
     if (/%\(\w+\)s|\$\{[\w:.]+\}/.test(value)) reader.notes.add("reference", line);
     if (hasOtherSections && key.startsWith("DEFAULT/")) reader.notes.add("inherited", line);
   }

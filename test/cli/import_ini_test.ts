@@ -100,6 +100,7 @@ test("notes name the lines that another dialect would read differently", async (
     "a ; or # was kept as part of the value: line 3",
     "the values of a repeated name were stored as a JSON list: line 5",
     "backslashes inside quotes were kept as written: line 6",
+    "the quotes around a value were removed, although Python keeps them: line 6",
     "the input is not valid TOML, so it was read as INI; --from toml shows the error",
   ]);
   expect(await notesOf("[a,b]")).toEqual([expect.stringContaining("only section headers")]);
