@@ -5,7 +5,7 @@ import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { RouteName } from "../api/routes.ts";
 import { isSpacePath } from "../api/space_path.ts";
-import { type CallKind, type OptionCheck, optionCheckOf } from "./options.ts";
+import { type CallKind, ignoredOption, type OptionCheck, optionCheckOf } from "./options.ts";
 import type * as BackupDownload from "./backup_download.ts";
 import type { CallOptions } from "./calls.ts";
 import { closedError } from "./call_errors.ts";
@@ -18,6 +18,7 @@ import { raisedLevelText, supportedLevel } from "../wire/mod.ts";
 import { mapSettings, readSetting, settingsJson } from "../lib/cluster_settings.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
 import { isMisreadName } from "../lib/released_texts.ts";
+import { unknownFieldError } from "./arguments.ts";
 
 /** A member's id, name, host or address. */
 export type MemberReference = number | string;
@@ -209,13 +210,15 @@ export class Admin {
     return this.call("GET /v1/roles/{name}", { name }, `show role ${name}`, options);
   }
 
-  /** Adds a role with a `name` and optional permissions (`rights`). */
-  addRole(body: Json<"newRole">, options?: Options): Promise<Json<"role">> {
+  /** Adds a role with a `name` and optional `rights`. A permission without a `space` is for `default`, in every client. */
+  async addRole(body: Json<"newRole">, options?: Options): Promise<Json<"role">> {
+    rejectSpaceOption(body.rights ?? [], options);
     return this.call("POST /v1/roles", { body }, `add role ${body.name}`, options);
   }
 
   /** Grants or revokes permissions of a role (`grant`, `revoke`). */
-  changeRole(name: string, body: Json<"roleChange">, options?: Options): Promise<Json<"role">> {
+  async changeRole(name: string, body: Json<"roleChange">, options?: Options): Promise<Json<"role">> {
+    rejectSpaceOption([body.grant ?? [], body.revoke ?? []].flat(), options);
     return this.call("PATCH /v1/roles/{name}", { name, body }, `change role ${name}`, options);
   }
 
@@ -388,12 +391,16 @@ export class Admin {
 
 const specialKinds: Partial<Record<RouteName, CallKind>> = {
   "POST /v1/members": "memberChange",
-  // A permission names its own space, which a program may mean by the option.
-  "POST /v1/roles": "spaceWrite",
-  "PATCH /v1/roles/{name}": "spaceWrite",
   "POST /v1/auth/token": "signIn",
   "POST /v1/join/tokens": "joinToken",
 };
+
+/** The option `space` would be ignored, because a permission that names no space is for `default`. */
+function rejectSpaceOption(rights: readonly object[], options: Options = {}): void {
+  const hasDefault = Array.isArray(rights) && rights.some((right?: { space?: unknown }) => right?.space === undefined);
+  if (hasDefault && ignoredOption("plainRead", { space: (options as { space?: unknown } | null)?.space }) !== null)
+    throw unknownFieldError("admin options", "space", "name the space in each permission");
+}
 
 function callKindOf(route: RouteName): CallKind {
   const [method, path = ""] = route.split(" ");

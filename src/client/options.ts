@@ -224,13 +224,14 @@ export function optionCheckOf(own: object): OptionCheck {
       const reason = isConnection ? "it differs from the option of connect, so use another client" : unsupportedText;
       throw unknownFieldError(`${what} options`, name, reason);
     }
-    // Programs have fields of their own with these two names, so a value that may be such a field gets only a note.
-    const { requestId, context } = (options ?? {}) as Fields;
+    // Programs have fields of their own with these names, or share one object with connect, so these get only a note.
+    const { requestId, context, dryRun } = (options ?? {}) as Fields;
     const call: CallRules = callTable[kind];
     if (typeof requestId === "string" && call.alsoTakes === repeatable && isForeignId("requestId", requestId))
       note("the field requestId is ignored, because it is neither the requestId of an error nor INDEX-NAME");
     if (typeof context === "string" && !(isOtherContext in connection))
       note("the field context is ignored, because only connectFromEnv reads contexts");
+    if (kind === "connect" && dryRun === true) note("the option dryRun of connect is ignored; pass it to each call");
   };
 }
 

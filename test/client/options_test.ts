@@ -54,6 +54,7 @@ const locking = Object.keys(scope);
 function writesOf({ client, applied, kept, lock, registration }) {
   const { admin, lease } = client;
   const view = client.prefix("");
+  const rights = [{ access: "read", prefix: "a/" }];
   const ofCluster = (call) => [call, [], wholeCluster];
   const ofMembers = (call) => [call, ["plan", "dryRun"], wholeCluster];
   const ofSpace = (call) => [call, [], noPut];
@@ -106,8 +107,8 @@ function writesOf({ client, applied, kept, lock, registration }) {
     "admin.addUser": ofCluster((o) => admin.addUser({ name: "u", password: null }, o)),
     "admin.changeUser": ofCluster((o) => admin.changeUser("u", { password: null }, o)),
     "admin.removeUser": ofCluster((o) => admin.removeUser("u", o)),
-    "admin.addRole": ofSpace((o) => admin.addRole({ name: "r" }, o)),
-    "admin.changeRole": ofSpace((o) => admin.changeRole("r", {}, o)),
+    "admin.addRole": ofSpace((o) => admin.addRole({ name: "r", rights }, o)),
+    "admin.changeRole": ofSpace((o) => admin.changeRole("r", { revoke: rights }, o)),
     "admin.removeRole": ofCluster((o) => admin.removeRole("r", o)),
     "admin.scrub": ofCluster((o) => admin.scrub(o)),
     "admin.revokeJoinToken": ofCluster((o) => admin.revokeJoinToken("t", o)),
@@ -281,6 +282,9 @@ test("one object can hold the options of connect and of a call", () =>
     using staging = connect(options);
     await staging.apply("app/", { a: "1" }, options);
     expect([(await staging.get("app/a", options))?.text, await client.get("app/a")]).toEqual(["1", null]);
+    const right = { access: "read", prefix: "a/" };
+    await staging.admin.addRole({ name: "r", rights: [{ ...right, space: "staging" }] }, options);
+    expect((await rejection(staging.admin.changeRole("r", { grant: [right] }, options))).message).toContain('"space"');
     for (const call of [() => client.get("app/a", options), () => staging.put("a", "1", { space: "default" })])
       expect((await rejection(call())).message).toContain('"space"; it differs from the option of connect');
   }));
@@ -296,11 +300,12 @@ test("a program's own requestId and context are ignored with one warning each", 
         await client.incr("a", 1, request);
         await (await client.lock("l", request)).release();
       }
+      connect({ dryRun: true }).close();
     } finally {
       console.warn = warn;
     }
     expect(await client.get("a")).toMatchObject({ version: 4 });
-    expect(warnings.map((text) => /the field (\w+)/.exec(text)[1])).toEqual(["requestId", "context"]);
+    expect(warnings.map((text) => /the \w+ (\w+)/.exec(text)[1])).toEqual(["requestId", "context", "dryRun"]);
     const revision = await client.revision();
     expect((await client.admin.compact(revision, { revision })).compacted_revision).toBe(revision);
   }));
