@@ -108,6 +108,8 @@ interface CallRules {
   readonly aspects: readonly Aspect[];
   /** Options of those aspects that cannot affect this call. */
   readonly ignores?: readonly OptionName[];
+  /** Options that a program may mean for this call, but that 0.6.0 accepts in a shared object. They get a warning. */
+  readonly warnsOf?: readonly OptionName[];
   /** Replaces the neutral values of the table. */
   readonly neutral?: Readonly<Record<string, unknown>>;
 }
@@ -136,6 +138,7 @@ const callTable = {
       "onLevelRaised",
     ],
     aspects: [],
+    warnsOf: ["dryRun"],
   },
   tls: { takes: ["ca", "cert", "key", "mode", "clientCertificates"], aspects: [] },
 
@@ -159,11 +162,11 @@ const callTable = {
     takes: [...limits, "ifAbsent", "ifRevision", "lease", "ttlMs", "large"],
     alsoTakes: repeatable,
     aspects: putting,
+    warnsOf: ["revision"],
   },
-  delete: { takes: [...limits, "ifRevision"], alsoTakes: repeatable, aspects: writing },
-  deleteRange: { takes: limits, alsoTakes: repeatable, aspects: [...writing, "scope"] },
-  // Compatibility (0.1.0): a transaction accepts the `ttlMs` of the lock that guards it.
-  txn: { takes: [...limits, "large"], alsoTakes: repeatable, aspects: [...writing, "lease"] },
+  delete: { takes: [...limits, "ifRevision"], alsoTakes: repeatable, aspects: writing, warnsOf: ["revision"] },
+  deleteRange: { takes: limits, alsoTakes: repeatable, aspects: [...writing, "scope"], warnsOf: ["limit"] },
+  txn: { takes: [...limits, "large"], alsoTakes: repeatable, aspects: [...writing, "lease"], warnsOf: ["ttlMs"] },
   update: { takes: limits, aspects: putting },
   incr: { takes: limits, alsoTakes: repeatable, aspects: putting },
   apply: {
@@ -224,14 +227,15 @@ export function optionCheckOf(own: object): OptionCheck {
       const reason = isConnection ? "it differs from the option of connect, so use another client" : unsupportedText;
       throw unknownFieldError(`${what} options`, name, reason);
     }
-    // Programs have fields of their own with these names, or share one object with connect, so these get only a note.
-    const { requestId, context, dryRun } = (options ?? {}) as Fields;
+    // Programs have fields of their own with these names, so such a value gets only a warning.
+    const { requestId, context } = (options ?? {}) as Fields;
     const call: CallRules = callTable[kind];
     if (typeof requestId === "string" && call.alsoTakes === repeatable && isForeignId("requestId", requestId))
       note("the field requestId is ignored, because it is neither the requestId of an error nor INDEX-NAME");
     if (typeof context === "string" && !(isOtherContext in connection))
       note("the field context is ignored, because only connectFromEnv reads contexts");
-    if (kind === "connect" && dryRun === true) note("the option dryRun of connect is ignored; pass it to each call");
+    for (const ignored of call.warnsOf ?? [])
+      if ((options as Fields)[ignored]) note(`${what} ignores the option ${ignored}`);
   };
 }
 

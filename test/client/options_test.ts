@@ -289,7 +289,7 @@ test("one object can hold the options of connect and of a call", () =>
       expect((await rejection(call())).message).toContain('"space"; it differs from the option of connect');
   }));
 
-test("a program's own requestId and context are ignored with one warning each", () =>
+test("a field that may be the program's own, or meant for another call, is ignored with one warning", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const [warn, warnings] = [console.warn, []];
     console.warn = (text) => warnings.push(text);
@@ -301,11 +301,21 @@ test("a program's own requestId and context are ignored with one warning each", 
         await (await client.lock("l", request)).release();
       }
       connect({ dryRun: true }).close();
+      await client.put("b", "1", { revision: 2 });
+      await client.deleteRange({ prefix: "b" }, { limit: 1 });
+      await client.txn({}, { ttlMs: 5000 });
     } finally {
       console.warn = warn;
     }
     expect(await client.get("a")).toMatchObject({ version: 4 });
-    expect(warnings.map((text) => /the \w+ (\w+)/.exec(text)[1])).toEqual(["requestId", "context", "dryRun"]);
+    expect(warnings.map((text) => /the \w+ (\w+)/.exec(text)[1])).toEqual([
+      "requestId",
+      "context",
+      "dryRun",
+      "revision",
+      "limit",
+      "ttlMs",
+    ]);
     const revision = await client.revision();
     expect((await client.admin.compact(revision, { revision })).compacted_revision).toBe(revision);
   }));
