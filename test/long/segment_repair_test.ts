@@ -60,7 +60,8 @@ for (const [group, space] of ["default", "app"].entries())
           await until(`${name} is gone`, async () => {
             await library.put("written", smallValueOf("written"));
             const names = [...host.disk.folder.list().keys()];
-            const found = host.node.eventsOf(group).read({ after: 0, wanted: new Set(["corruption-found"]), max: 1 });
+            // A node that was killed during the previous repair finds that segment again first.
+            const found = host.node.eventsOf(group).read({ after: 0, wanted: new Set(["corruption-found"]), max: 100 });
             return JSON.stringify(found).includes(name) && !names.includes(name) && !names.includes(`${group}.corrupt`);
           });
           expect([key, await (await read).text()]).toEqual([key, smallValueOf(key)]);
