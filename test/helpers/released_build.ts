@@ -65,6 +65,9 @@ export function releasedSources(released: Release): string {
     // These options take three quarters of the time of a build, and change no behaviour.
     const script = join(directory, "scripts", "build.ts");
     writeFileSync(script, readFileSync(script, "utf8").replaceAll(/"--(bytecode|sourcemap[=\w]*)",/g, ""));
+    // Some builds of 0.1.0 patch the machine code of their Bun for a faster start. The pinned Bun has other code.
+    const patcher = join(directory, "scripts", "executable_start.ts");
+    if (existsSync(patcher)) writeFileSync(patcher, "export const adaptStart = () => false;\n");
     // The pinned Bun no longer has this engine setting, and would not start with it.
     const settings = join(directory, "src", "runtime", "bun_settings.ts");
     if (!existsSync(settings)) return;
