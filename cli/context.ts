@@ -17,6 +17,8 @@ export interface Context {
   readonly deadline: number;
   /** For the cluster that `globals` selects, and for no other. A node has only the header with which it joins. */
   readonly authentication: Authentication;
+  /** The value of `--cluster-id`. */
+  readonly clusterId?: string | undefined;
   /** The flags with credentials on the command line, without variables and contexts. */
   readonly credentialFlags?: CredentialFlags;
   /** The global options with the saved context as it is now. Throws USAGE if that context does not exist. */

@@ -120,9 +120,19 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       if (isInContext) await warnOfShadowedNode(context);
       try {
         const authentication = await authenticate(context, { ...traits, isNode: command.runsNode === true });
-        context = { ...context, authentication, credentialFlags: globals, resolveGlobals: resolve, earlierContexts };
-        if (globals.clusterId !== undefined)
-          await (await import("./client/required_cluster.ts")).requireCluster(globals.clusterId, command, context);
+        const { clusterId } = globals;
+        context = {
+          ...context,
+          authentication,
+          credentialFlags: globals,
+          resolveGlobals: resolve,
+          earlierContexts,
+          clusterId,
+        };
+        if (clusterId !== undefined) {
+          const { requireCluster } = await import("./client/required_cluster.ts");
+          await requireCluster(clusterId, context, { mayBeDown: command.readsOnly === true });
+        }
         if (command.timeLimit === "own") stopTimer?.();
         return await runCommand(command, input, context);
       } catch (error) {

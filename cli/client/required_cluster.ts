@@ -4,19 +4,16 @@
  */
 import type { Context, Environment, Globals } from "../context.ts";
 import { type GlobalInput, resolveGlobals } from "../parser/global_options.ts";
-import { clientOf } from "./client.ts";
+import { clientOf, identifyCluster } from "./client.ts";
 import { globalsInContext } from "./contexts.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { securityOf } from "./security.ts";
-import { requestOf } from "../../src/api/build_request.ts";
 import { clusterReportIn } from "../../src/client/cluster_choice.ts";
 import { connectionVariable, readContexts } from "../../src/client/contexts.ts";
-import { type HttpResponse, probe } from "../../src/client/http/exchange.ts";
+import { probe } from "../../src/client/http/exchange.ts";
 import { namesCluster, shortClusterId } from "../../src/lib/connected_command.ts";
 import { nullIfFailed, proa, ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
-import { sleep } from "../../src/lib/sleep.ts";
-import type { Command } from "../parser/command.ts";
 
 /** The variables from which a command takes its connection, and a note for the user if they are not the shell's. */
 export interface Selection {
@@ -31,9 +28,6 @@ export const variablesOfConnection = [...selectingVariables, ...credentialVariab
 
 /** How long a connection may take to identify its cluster before another connection is preferred. Milliseconds. */
 const probeTimeoutMs = 2000;
-
-/** How often a command that waits asks again for the cluster of its endpoints. Milliseconds. */
-const retryMs = 100;
 
 /**
  * Leaves out the variables of a shell that select another cluster. The command then uses only its flags, or else the saved
@@ -70,18 +64,12 @@ export async function selectConnection(clusterId: string, flags: GlobalInput, en
 }
 
 /**
- * Throws DATA_FOREIGN unless the endpoints of the command lead to the cluster. All later requests go to that cluster. A
- * command that only reads reports an outage itself, and one that waits also waits for the first response.
+ * Throws DATA_FOREIGN unless the endpoints of the command lead to the cluster. All later requests go to that cluster. With
+ * `mayBeDown`, an outage is left for the command to report.
  */
-export async function requireCluster(clusterId: string, command: Command, context: Context): Promise<void> {
+export async function requireCluster(clusterId: string, context: Context, { mayBeDown = false } = {}): Promise<void> {
   const client = clientOf(context); // with the credentials, which a reverse proxy may require
-  const ask = (): Promise<HttpResponse> =>
-    client.read({ ...requestOf("GET /livez", {}), operationName: "identify the cluster" });
-  let response = await (command.readsOnly === true ? ask().catch(nullIfFailed) : ask());
-  while (response === null && command.waitsForContext === true && client.remainingMs() > 0) {
-    await sleep(Math.min(retryMs, client.remainingMs()));
-    response = await ask().catch(nullIfFailed);
-  }
+  const response = await (mayBeDown ? identifyCluster(client).catch(nullIfFailed) : identifyCluster(client));
   if (response === null) return;
   const { endpoint, headers } = response;
   let found = clusterReportIn(headers);

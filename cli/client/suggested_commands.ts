@@ -16,8 +16,7 @@ import { commands } from "../commands/index.ts";
 import type { Context } from "../context.ts";
 import { clusterFlag, connectionFlags } from "./connection_options.ts";
 import { type Command, traitsOf } from "../parser/command.ts";
-import { clientOf } from "./client.ts";
-import { requestOf } from "../../src/api/build_request.ts";
+import { clientOf, identifyCluster } from "./client.ts";
 
 const identifyTimeoutMs = 1000;
 
@@ -50,7 +49,7 @@ export function targetFlags(hint: Hint, context: Context): readonly Flag[] {
 export async function identifyClusterFor(hint: Hint, context: Context): Promise<void> {
   if (!mayChange(hint) || clusterFlag(context) !== null) return;
   const client = clientOf(context, { deadline: performance.now() + identifyTimeoutMs });
-  await client.read({ ...requestOf("GET /livez", {}), operationName: "identify the cluster" }).catch(nullIfFailed);
+  await identifyCluster(client).catch(nullIfFailed);
 }
 
 function mayChange(hint: Hint): boolean {

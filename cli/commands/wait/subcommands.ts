@@ -21,6 +21,7 @@ import { parseBound, parseKey } from "../../input/key_encoding.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { describeCondition } from "../../../src/client/watch/wait_for.ts";
 import { unpin } from "../../../src/lib/pinned_endpoint.ts";
+import { requireCluster } from "../../client/required_cluster.ts";
 
 export async function waitForLeader(_request: unknown, context: Context): Promise<void> {
   const found = await poll(context, "a leader", async (client, context) => {
@@ -138,7 +139,10 @@ async function poll<T>(
       const current = await withCurrentSettings(context);
       isConfigured = true;
       const limit = deadline === Infinity ? performance.now() + timeoutMsDefault : deadline;
-      return await check(clientOf(current, { deadline: limit }), current);
+      const result = await check(clientOf(current, { deadline: limit }), current);
+      // The nodes may have started after the command has checked their cluster.
+      if ("done" in result && context.clusterId !== undefined) await requireCluster(context.clusterId, current);
+      return result;
     } catch (thrown) {
       const error = asProaError(thrown);
       const isMissing = !isConfigured || hasCode(error.cause, "ENOENT");
