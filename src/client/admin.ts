@@ -5,7 +5,7 @@ import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { RouteName } from "../api/routes.ts";
 import { isSpacePath } from "../api/space_path.ts";
-import { type CallKind, ignoredOption, type OptionCheck, optionCheckOf } from "./options.ts";
+import { type CallKind, type OptionCheck, optionCheckOf } from "./options.ts";
 import type * as BackupDownload from "./backup_download.ts";
 import type { CallOptions } from "./calls.ts";
 import { closedError } from "./call_errors.ts";
@@ -398,7 +398,8 @@ const specialKinds: Partial<Record<RouteName, CallKind>> = {
 /** The option `space` would be ignored, because a permission that names no space is for `default`. */
 function rejectSpaceOption(rights: readonly object[], options: Options = {}): void {
   const hasDefault = Array.isArray(rights) && rights.some((right?: { space?: unknown }) => right?.space === undefined);
-  if (hasDefault && ignoredOption("plainRead", { space: (options as { space?: unknown } | null)?.space }) !== null)
+  const space = (options as { space?: unknown } | null)?.space;
+  if (hasDefault && typeof space === "string" && space !== "default")
     throw unknownFieldError("admin options", "space", "name the space in each permission");
 }
 

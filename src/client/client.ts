@@ -34,7 +34,7 @@ import {
   type HistoryPage,
   type RangePage,
 } from "./keys/operations.ts";
-import { rangeOf, rangeToDelete, rejectMisplacedSelection, rangeToWatch, type Selection } from "./keys/selection.ts";
+import { rangeOf, rangeToDelete, rangeToWatch, rejectMisplacedSelection, type Selection } from "./keys/selection.ts";
 import { type RangeHistoryPage, readHistory } from "./keys/history.ts";
 import { searchPage } from "./keys/search.ts";
 import { momentOf } from "./keys/times.ts";
@@ -120,15 +120,14 @@ export class Client {
   /** Use `connect`, which supplies the platform. Throws a `NotAppliedError` for a malformed endpoint. */
   constructor(options: ConnectOptions, platform: Platform, choice?: ClusterChoice, authentication?: Authentication) {
     const { clock } = platform;
-    const checkConnection = optionCheckOf(options);
-    checkConnection("connect", options);
-    if (options.tls !== undefined) checkConnection("tls", options.tls);
+    this.checkOptions = optionCheckOf(options);
+    this.checkOptions("connect", options);
+    if (options.tls !== undefined) this.checkOptions("tls", options.tls);
     const { endpoints = defaultEndpoints, timeoutMs = timeoutMsDefault, repeatUnknown = true } = options;
     const addresses = endpoints.map((text) => endpointOf(text));
     if (addresses.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
-    this.checkOptions = optionCheckOf({ ...options, endpoints: addresses });
     const { credentials } = options;
     const { authorization, security } = authentication ?? {
       authorization: credentials === undefined ? null : authorizationOf(credentials),
@@ -151,7 +150,7 @@ export class Client {
     };
     this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });
     this.sessions = new LeaseSessions(this, platform, this.timeoutMs, this.router);
-    this.lease = new ClientLeases(this.sessions, this.checkOptions);
+    this.lease = new ClientLeases(this.sessions);
     this.polls = new SharedPolls(this.router, this.closing.signal);
     this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal, platform, this.checkOptions);
     this.starts = new WatchStarts(this, clock);

@@ -64,13 +64,11 @@ export function otherContextTest(given: Omit<EnvironmentOptions, "env">, env: Va
       const { endpoints, tls, credentials, space } = optionsFromEnvironment(options, env);
       return JSON.stringify([endpoints, tls, credentials, space]);
     });
-  let others: ReadonlySet<string> | undefined;
-  return (name) => {
-    others ??= new Set(
-      [...(unlessFailed(() => readContexts(env).contexts.keys()) ?? [])].filter(
-        (context) => context !== given.context && connectionOf({ context }) !== connectionOf(given),
-      ),
-    );
-    return others.has(name);
+  const findOthers = (): ReadonlySet<string> => {
+    const own = connectionOf(given);
+    const saved = [...(unlessFailed(() => readContexts(env).contexts.keys()) ?? [])];
+    return new Set(saved.filter((context) => context !== given.context && connectionOf({ context }) !== own));
   };
+  let others: ReadonlySet<string> | undefined;
+  return (name) => (others ??= findOthers()).has(name);
 }

@@ -2,7 +2,7 @@
  * The table of the library's options. Programs pass one object to several calls, so a call accepts options that it does not
  * take. It rejects such an option if ignoring the value would change what the call does, or where.
  */
-import { readClientEndpoint } from "../api/endpoints.ts";
+import { defaultEndpoints, readClientEndpoint } from "../api/endpoints.ts";
 import { checkFields, type FieldType, hasType, type Shape, unknownFieldError } from "./arguments.ts";
 import { parseRequestId } from "../wire/mod.ts";
 
@@ -220,7 +220,7 @@ export function optionCheckOf(own: object): OptionCheck {
   };
   return (kind, options, what = kind) => {
     const shape = shapes[kind];
-    if (shape !== undefined) checkFields(options, shape, `${what} options`, { otherNames: optionTable });
+    if (shape !== undefined) checkFields(options, shape, `${what} options`, otherOptions);
     const name = ignoredOption(kind, options, connection);
     if (name !== null) {
       const isConnection = ["connection", "space"].includes(optionOf(name)?.changes ?? "");
@@ -275,6 +275,8 @@ const shapes: Readonly<Record<string, Shape | undefined>> = Object.fromEntries(
     .map(([kind, { takes }]) => [kind, Object.fromEntries(takes.map((name) => [name, optionTable[name].type]))]),
 );
 
+const otherOptions = { otherNames: optionTable };
+
 /** Any condition, and any spelling of `dryRun`, counts as known: no program means a field of its own by those. */
 function optionOf(name: string): Option | undefined {
   if (Object.hasOwn(optionTable, name)) return optionTable[name as OptionName];
@@ -287,7 +289,7 @@ function isOwnConnection(name: string, value: unknown, own: Fields): boolean {
   if (name === "space") return value === (own[name] ?? "default");
   if (name === "context") return (own[isOtherContext] as ((name: unknown) => boolean) | undefined)?.(value) !== true;
   if (name === "endpoints") {
-    const addresses = new Set(((own[name] ?? []) as readonly unknown[]).map(addressOf));
+    const addresses = new Set(((own[name] ?? defaultEndpoints) as readonly unknown[]).map(addressOf));
     return (value as readonly unknown[]).every((endpoint) => addresses.has(addressOf(endpoint)));
   }
   const given = value as Fields;

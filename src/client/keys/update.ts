@@ -145,10 +145,11 @@ export class Updater {
         `Cannot update ${displayKey(key)}: timed out before a write without conflict`,
       );
     };
-    for (let conflicts = 1, previous = new HistoryPin(); ; conflicts++) {
-      const pin = (previous = previous.successor());
-      const found = await this.store.get(key, pin.add(limits()));
-      const done = await attempt(found, () => pin.add(limits()));
+    let pin = new HistoryPin();
+    const pinned = (): CallOptions => pin.add(limits());
+    for (let conflicts = 1; ; conflicts++) {
+      pin = pin.successor();
+      const done = await attempt(await this.store.get(key, pinned()), pinned);
       if (done !== null) return done.value;
       await pause(this.platform.clock, conflictPauseMs(conflicts, this.platform), { signal, closing: this.closing });
     }

@@ -3,7 +3,6 @@ import { nextStart } from "../../lib/key_order.ts";
 import { leasesPageMax, type GrantedLease, type LeaseView } from "../../wire/mod.ts";
 import type { CallOptions, DeleteResult, RepeatOptions } from "../calls.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
-import type { OptionCheck } from "../options.ts";
 import { invalidCall } from "../outcomes.ts";
 import { underRequestId } from "../repeats.ts";
 import {
@@ -59,16 +58,13 @@ export interface KeepAliveCallOptions extends CallOptions {
 
 /** The methods of {@link Client.lease}. */
 export class ClientLeases {
-  constructor(
-    private readonly sessions: LeaseSessions,
-    private readonly checkOptions: OptionCheck,
-  ) {
+  constructor(private readonly sessions: LeaseSessions) {
     hideFields(this);
   }
 
   /** Grants a lease. Attach keys with the `lease` option of {@link Client.put}. */
   async grant(options: GrantOptions): Promise<GrantedLease> {
-    this.checkOptions("grant", options);
+    this.sessions.client.checkOptions("grant", options);
     const { ttlMs, id } = options;
     const operation = grantOperation(ttlMs, id === undefined ? 0 : checkedId(id));
     return this.sessions.client.run(underRequestId(operation, options), options);
@@ -76,13 +72,13 @@ export class ClientLeases {
 
   /** Resets the lease's TTL once. Rejects with `LEASE_NOT_FOUND` if the lease does not exist. */
   async renew(id: number, options: CallOptions & RepeatOptions = {}): Promise<GrantedLease> {
-    this.checkOptions("renew", options);
+    this.sessions.client.checkOptions("renew", options);
     return this.sessions.client.run(underRequestId(renewOperation(checkedId(id)), options), options);
   }
 
   /** Revokes the lease and deletes its keys in one revision. Rejects with `LEASE_NOT_FOUND` if it does not exist. */
   async revoke(id: number, options: CallOptions & RepeatOptions = {}): Promise<DeleteResult> {
-    this.checkOptions("revoke", options);
+    this.sessions.client.checkOptions("revoke", options);
     const operation = underRequestId(revokeOperation(checkedId(id)), options);
     const { revision, changed } = await this.sessions.client.run(operation, options);
     return { ok: true, revision, deleted: changed };
@@ -93,7 +89,7 @@ export class ClientLeases {
     id: number,
     options: CallOptions & { readonly start?: Bytes | undefined; readonly limit?: number | undefined } = {},
   ): Promise<LeasePage | null> {
-    this.checkOptions("timeToLive", options);
+    this.sessions.client.checkOptions("timeToLive", options);
     const { start = "", limit = leasesPageMax } = options;
     const query = { id: checkedId(id), start: bytesOf(start), limit: checkedLimit(limit) };
     const { lease, keys, more } = await this.sessions.client.run(leaseQueryOperation(query), options);
@@ -105,7 +101,7 @@ export class ClientLeases {
   async list(
     options: CallOptions & { readonly after?: number | undefined; readonly limit?: number | undefined } = {},
   ): Promise<LeasesPage> {
-    this.checkOptions("leases", options, "list");
+    this.sessions.client.checkOptions("leases", options, "list");
     const { after = 0, limit = leasesPageMax } = options;
     const query = { after, limit: checkedLimit(limit) };
     const { count, leases, more } = await this.sessions.client.run(leasesQueryOperation(query), options);
@@ -118,7 +114,7 @@ export class ClientLeases {
    * renewal.
    */
   async keepAlive(id: number, options: KeepAliveCallOptions = {}): Promise<KeptLease> {
-    this.checkOptions("keepAlive", options);
+    this.sessions.client.checkOptions("keepAlive", options);
     const terms = { code: "LEASE_LOST", action: `keep lease ${id}`, outlivesClient: true } as const;
     const session = await this.sessions.start(renewOperation(checkedId(id)), terms, options);
     const { signal, onRenewed } = options;
@@ -134,7 +130,7 @@ export class ClientLeases {
       session.stop(); // the program gets no handle with which it could stop the renewals
       throw error;
     }
-    return new KeptLease(session, this.checkOptions);
+    return new KeptLease(session);
   }
 }
 
@@ -146,10 +142,7 @@ export class KeptLease {
   readonly ttlMs: number;
 
   /** Programs call {@link ClientLeases.keepAlive}. */
-  constructor(
-    private readonly session: LeaseSession,
-    private readonly checkOptions: OptionCheck,
-  ) {
+  constructor(private readonly session: LeaseSession) {
     this.id = session.lease.id;
     this.ttlMs = session.lease.ttlMs;
     hideFields<KeptLease>(this, ["id", "ttlMs"]);
@@ -175,7 +168,7 @@ export class KeptLease {
 
   /** Stops renewing, revokes the lease and deletes its keys. Also succeeds if the lease has already ended. */
   async revoke(options: CallOptions = {}): Promise<void> {
-    this.checkOptions("plainWrite", options, "revoke");
+    this.session.sessions.client.checkOptions("plainWrite", options, "revoke");
     return this.session.revoke(options);
   }
 
