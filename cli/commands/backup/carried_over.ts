@@ -7,7 +7,7 @@ import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspe
 import { scheduleIn } from "../../../src/service/backup/schedule.ts";
 import { authorityIn } from "../../../src/service/join/join_records.ts";
 import type { Store } from "../../../src/store/mod.ts";
-import { rotationCommand } from "../../../src/lib/rotation_advice.ts";
+import { rotationLine } from "../../../src/lib/rotation_advice.ts";
 import { forCluster } from "../../../src/lib/connected_command.ts";
 
 interface TrustedCa {
@@ -37,7 +37,7 @@ export function noteCarriedOver(store: Store, clusterId: string, output: Context
   if (ca !== null && output.mode === "table")
     err(
       `proa: warning: the new cluster trusts only the CA ${ca.name} (${ca.fingerprint.slice(0, 16)}…), the newest in this data. ` +
-        `If a later rotation has ended that CA, its certificates work again: once the cluster runs, replace the CA with ${hintText(forCluster(rotationCommand(), clusterId))}\n`,
+        `If a later rotation has ended that CA, its certificates work again: once the cluster runs, replace the CA with ${rotationLine(clusterId)}\n`,
     );
 }
 

@@ -13,9 +13,8 @@ import {
 } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { formatVersion } from "../../../src/raft_app/mod.ts";
-import { openSnapshotFiles, snapshotsDirectory, closingAfter } from "../../../src/storage/mod.ts";
+import { openSnapshotFiles, readIdentity, snapshotsDirectory, closingAfter } from "../../../src/storage/mod.ts";
 import { forCluster } from "../../../src/lib/connected_command.ts";
-import { readIdentity } from "../../../src/storage/mod.ts";
 
 /** Adds the commands that recover from an error that has stopped the node. The Raft core and its driver name none. */
 export function explainDataError(error: unknown, data: string): unknown {

@@ -3,8 +3,7 @@ import { exclusionTexts, stallOf } from "../../api/cluster_view.ts";
 import type { PeerReport } from "../../api/node_status.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { unusedId } from "../fixes.ts";
-import { andThen } from "../../lib/shell_quote.ts";
+import { inSequence, unusedId } from "../fixes.ts";
 import { proa } from "../../lib/errors.ts";
 
 export function followerFindings({ leader, lagging, reports, view }: Examination): readonly Finding[] {
@@ -37,7 +36,7 @@ function stuckFinding({ id, state }: PeerReport, reports: Examination["reports"]
   if (exclusion === undefined) return [];
   const common = { severity: "critical", nodes: [id], here: false, message: `node ${id} ${exclusion}` } as const;
   if (state !== "unreadable") {
-    const command = [proa`cluster remove ${id}`, andThen, proa`cluster add ${unusedId(reports)} HOST:PORT`];
+    const command = inSequence([proa`cluster remove ${id}`, proa`cluster add ${unusedId(reports)} HOST:PORT`]);
     return [{ ...common, check: "disk", command }];
   }
   const reason = reports.find(({ node_id }) => node_id === id)?.unreadable ?? "the next entry";

@@ -12,9 +12,10 @@ import {
   startCommand,
   stopOldNodeCommand,
   unusedId,
+  inSequence,
 } from "../fixes.ts";
 import { durationText } from "../../lib/duration.ts";
-import { andThen, joinCommand } from "../../lib/shell_quote.ts";
+import { joinCommand } from "../../lib/shell_quote.ts";
 
 const check = "quorum";
 const common = { check, here: false } as const;
@@ -78,7 +79,7 @@ function recoveryAdvice(examination: Examination, missing: readonly NodeRow[]): 
   const message =
     "only if the majority is lost permanently, create a new cluster from a surviving node, which may lose writes; run this on its host";
   return [
-    { ...common, severity: "advice", nodes: [], message, command: [proa`node stop`, andThen, proa`node recover`] },
+    { ...common, severity: "advice", nodes: [], message, command: inSequence([proa`node stop`, proa`node recover`]) },
   ];
 }
 

@@ -1,10 +1,9 @@
 /** Settings that can lose or expose data. Local demos are exempt. */
 import type { Examination, MachineReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { restartCommandWith } from "../fixes.ts";
+import { inSequence, restartCommandWith } from "../fixes.ts";
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import { nodesText } from "../../lib/phrases.ts";
-import { andThen } from "../../lib/shell_quote.ts";
 import { type Hint, proa } from "../../lib/errors.ts";
 
 /** File systems that lose all data when the machine stops. */
@@ -36,7 +35,7 @@ const rules: readonly Rule[] = [
     applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needs_certificate && hasUsers === false,
     describe: (nodes) =>
       `anyone who can reach the client port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
-    fix: () => [proa`user add root`, andThen, proa`auth enable`],
+    fix: () => inSequence([proa`user add root`, proa`auth enable`]),
   },
   {
     applies: ({ id, start }, { reports, view }) =>
