@@ -14,7 +14,7 @@ export function connectionVariables({ globals, env }: Context): Readonly<Record<
 
 /**
  * As flags, for a printed command. Omits what the environment or the context provides, except for the space and for
- * PROA_CONTEXT, which is often set for one command only. {@link clusterFlag} stands in for the rest.
+ * PROA_CONTEXT, which is often set for one command only. {@link clusterFlag} identifies the cluster instead.
  */
 export function connectionFlags({ globals, env }: Context): readonly Flag[] {
   const { context, connection, isContextTyped } = globals;

@@ -17,7 +17,7 @@ export interface Siblings {
   readonly temporaryPrefix?: string;
 }
 
-/** The name of a file that stands in for `name`. */
+/** The name of the file that is created to test `name`. */
 export interface Probe {
   readonly name: string;
   readonly file: string;

@@ -30,7 +30,7 @@ interface PendingValue {
   readonly quote: string;
   /** Whether the value is a certificate or key in PEM format, without quotes. */
   readonly isPem: boolean;
-  /** The blanks after the equals sign, and a comment that stands in the place of the value. */
+  /** The blanks after the equals sign, and the comment of a line that has no value. */
   readonly skipped: string;
   text: string;
 }
