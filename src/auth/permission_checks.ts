@@ -104,6 +104,8 @@ export function missingForQuery(query: Query, rights: Rights): MissingPermission
     case "count":
     case "changes":
     case "rangeHistory":
+    case "created":
+    case "turn":
       return rights.mayRead(query) ? null : { kind: "range", access: "read", range: copyRange(query) };
     case "lease": // its keys are looked at in the answer
     case "leases":

@@ -8,6 +8,7 @@ import { isSingleKey } from "../lib/key_order.ts";
 import { Scratch } from "../lib/scratch.ts";
 import { type CommandCursor, type KeyRange, type StoredState, keyText, noAuthor, noBytes } from "../wire/mod.ts";
 import { CompactedKeys } from "./compacted_keys.ts";
+import { CreationOrders } from "./creation_order.ts";
 import { History } from "./history.ts";
 import { type HistoryView, type KeyView, type PinnedRows, type RetainedChanges, Views } from "./views/mod.ts";
 import {
@@ -200,6 +201,7 @@ export class KeySpace {
     this.deletedRevision = revision;
     this.dataBytes -= this.table.length(key) + rows.length(previous);
     this.changeCounts.deletes++;
+    if (lease !== 0) this.changeCounts.leasedDeletes++;
     this.addChange(key, tombstone, versions.bytes(previous) + versions.bytes(tombstone));
   }
 

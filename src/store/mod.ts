@@ -6,6 +6,7 @@
  *     commands.ts         the semantics of each command, with range_delete.ts, txn.ts and lease_commands.ts
  *     query_executor.ts   the queries of one request, in order
  *     queries.ts          gets and key history; range_page.ts: listings; changes.ts: watches; lease_queries.ts
+ *     queue_queries.ts    keys in the order of their creation, for locks; creation_order.ts caches that order
  *     long_read.ts        requests that take several slices
  *     value_prefetch.ts   the values on disk that commands will read
  *     store_files.ts      checkpoints and segments; reclaimer.ts frees the space of dropped values

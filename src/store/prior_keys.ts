@@ -30,6 +30,10 @@ export class PriorKeys implements ReadableKeys {
     return this.keys.table;
   }
 
+  get creationOrders(): KeySpace["creationOrders"] {
+    return this.keys.creationOrders;
+  }
+
   get retained(): KeySpace["retained"] {
     return this.keys.retained;
   }

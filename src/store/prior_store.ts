@@ -60,7 +60,10 @@ export class PriorStore {
       case "get":
       case "range":
       case "count":
+      case "created":
         return keys.hasRevision(query.revision ?? keys.revision);
+      case "turn":
+        return keys.hasRevision(keys.revision);
       case "history":
       case "authoredHistory":
       case "lastWrite":

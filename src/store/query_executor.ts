@@ -17,6 +17,7 @@ import type { KeySpace } from "./key_space.ts";
 import { serveLease, serveLeases, type LeaseClock } from "./lease_queries.ts";
 import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
 import { serveCount, serveGet, serveHistory, isReadable, serveLastWrite } from "./queries.ts";
+import { serveCreated, serveTurn } from "./queue_queries.ts";
 import { serveRangeHistory } from "./range_history.ts";
 import { RangePage } from "./range_page.ts";
 import type { ReadableKeys } from "./readable_keys.ts";
@@ -201,6 +202,12 @@ export class QueryExecutor {
         break;
       case "count":
         if (serveCount(keys, query, responses, budget)) onPage?.(query.revision ?? keys.revision);
+        break;
+      case "created":
+        serveCreated(keys, query, responses, { budget, bytesMax: options.room?.pageBytesMax });
+        break;
+      case "turn":
+        serveTurn(keys, query, responses, budget);
         break;
       default:
         unreachable(query);

@@ -1,5 +1,6 @@
 /** The read interface of a key space, either current or as of before the entry that is being applied. */
 import type { KeyRange } from "../wire/mod.ts";
+import type { CreationOrders } from "./creation_order.ts";
 import type { KeyNumber, KeyTable, Row, Versions } from "./memory/mod.ts";
 import type { WorkBudget } from "./work.ts";
 import type { RetainedChanges } from "./views/mod.ts";
@@ -26,6 +27,7 @@ export interface ReadableKeys {
   /** The keys that the compacted revision changed; empty if they were not retained. */
   readonly compactedKeys: { readonly keys: readonly string[] };
   readonly retained: Pick<RetainedChanges, "find">;
+  readonly creationOrders: CreationOrders;
   /** The 64-bit etcd ID of a lease, or 0. */
   aliasOf(lease: number): bigint;
   /** The state of a version, valid until the next call; null for `noRow`. */

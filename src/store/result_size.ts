@@ -29,6 +29,7 @@ export function queryBytesOf(keys: KeySpace | null, query: Query): number {
     return keys === null ? assumed.valueOfMany : keys.versions.rows.length(keys.find(query.key));
   if (query.kind === "changes" || query.kind === "rangeHistory") return changesResponseBytesMax;
   if (query.kind === "lastWrite") return 2 * messageBytesMax;
+  if (query.kind === "created") return query.limit * (query.keysOnly ? assumed.key : assumed.valueOfMany);
   if (query.kind === "leases") return listedBytes * Math.min(query.limit, keys?.leases.size ?? assumed.listed);
   if (query.kind === "lease")
     return (

@@ -19,6 +19,7 @@ export * from "./membership_codec.ts";
 export * from "./once_codec.ts";
 export * from "./payload.ts";
 export * from "./query_codec.ts";
+export * from "./queue_codec.ts";
 export * from "./receipt.ts";
 export * from "./records_codec.ts";
 export * from "./result_codec.ts";

@@ -37,6 +37,7 @@ import {
   throwIfInvalid,
   validateLevel,
 } from "./limits.ts";
+import { createdBody, turnBody, validateCreated, validateTurn } from "./queue_codec.ts";
 import { timesPerQueryMax } from "./time_codec.ts";
 import { featureLevels, supportedLevel } from "./level.ts";
 
@@ -49,6 +50,8 @@ export type LeaseQuery = Extract<Query, { kind: "lease" }>;
 export type LeasesQuery = Extract<Query, { kind: "leases" }>;
 export type CountQuery = Extract<Query, { kind: "count" }>;
 export type RevisionAtQuery = Extract<Query, { kind: "revisionAt" }>;
+/** The queries that a poll can wait on. */
+export type PolledQuery = Extract<Query, { kind: "changes" | "turn" }>;
 
 export interface GetQuery {
   readonly kind: "get";
@@ -193,6 +196,8 @@ const queryTable = {
     body: fields({ kind: constant("lastWrite"), revision: optionalU53, key: rest }),
     validate: ({ key }) => validateKeyLength("read the last write", key.length),
   }),
+  created: define({ number: 30, body: createdBody, validate: validateCreated }),
+  turn: define({ number: 31, body: turnBody, validate: validateTurn }),
 };
 
 const byNumber: QueryDefinition<Query>[] = [];
@@ -226,6 +231,8 @@ export const writeCount = writerOf(queryTable.count);
 export const writeAliasesQuery = writerOf(queryTable.aliases);
 export const writeRevisionAtQuery = writerOf(queryTable.revisionAt);
 export const writeTimesQuery = writerOf(queryTable.times);
+export const writeCreatedQuery = writerOf(queryTable.created);
+export const writeTurnQuery = writerOf(queryTable.turn);
 const writePastGet = writerOf(queryTable.getAt);
 
 /** Throws a {@link ProaError} when the key is empty or too long. */
@@ -240,6 +247,11 @@ export function writeGet(writer: ByteWriter, key: Uint8Array): void {
 export function writeGetAt(writer: ByteWriter, { key, revision }: Omit<GetQuery, "kind">): void {
   if (revision === null) writeGet(writer, key);
   else writePastGet(writer, { key, revision });
+}
+
+export function writePolledQuery(writer: ByteWriter, query: PolledQuery): void {
+  if (query.kind === "turn") writeTurnQuery(writer, query);
+  else writeChanges(writer, query);
 }
 
 export function writeSettingsQuery(writer: ByteWriter): void {

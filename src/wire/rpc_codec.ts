@@ -24,8 +24,8 @@ export const rpcVersion = 1;
 
 export interface RpcRequestHeader {
   /**
-   * `watch`: one changes query, answered as soon as there are changes, or with none on timeout. `status`: has no body,
-   * and immediately returns the JSON of `GET /api/status`.
+   * `watch`: one changes query, answered as soon as there are changes, or with none on timeout; or one turn query,
+   * answered as soon as its key no longer waits, or on timeout. `status`: has no body, and immediately returns the JSON of `GET /api/status`.
    */
   readonly kind: "write" | "read" | "watch" | "status";
   /** Applies to reads. A write is always linearizable, and the other kinds see the node's applied state (`stale`). */

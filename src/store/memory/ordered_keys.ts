@@ -19,6 +19,8 @@ export interface OrderedKeys<Key> {
   scan(range: { readonly start: Key; readonly end: Key | null }, visit: (key: Key) => boolean): void;
   /** How many keys {@link scan} would visit, in logarithmic time. */
   count(range: { readonly start: Key; readonly end: Key | null }): number;
+  /** The greatest key that is less than `key`. */
+  before(key: Key): Key | undefined;
   /** Iterates over the keys from `start` on. The set must not change meanwhile. */
   from(start: Key): IterableIterator<Key>;
   /** A copy-on-write clone, made in constant time. */
@@ -103,6 +105,7 @@ function keysOf<Key>(loaded: sortedBtree<Key, undefined>): OrderedKeys<Key> {
       tree.forRange(start, last, end === null, (key) => (visit(key) ? undefined : stop));
     },
     count: ({ start, end }) => Math.max(0, (end === null ? tree.size : rank(tree, end)) - rank(tree, start)),
+    before: (key) => tree.nextLowerKey(key),
     from: (start) => tree.keys(start),
     clone: () => keysOf(tree.clone()),
   };
