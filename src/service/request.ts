@@ -3,7 +3,7 @@ import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ProaError } from "../lib/errors.ts";
 import { reportInternalError } from "../net/http/failure_boundary.ts";
 import type { Index } from "../raft/mod.ts";
-import { type ChangesQuery, readResult, type RpcRequest } from "../wire/mod.ts";
+import { type PolledQuery, readResult, type RpcRequest } from "../wire/mod.ts";
 import type { Caller } from "./access/caller.ts";
 import type { Reservation } from "../lib/memory/mod.ts";
 import type { ClientConnection } from "../net/http/client_connection.ts";
@@ -52,9 +52,9 @@ export type ServiceOutcome =
 /** Called exactly once, possibly before the function that takes it returns. */
 export type OnOutcome = (outcome: ServiceOutcome) => void;
 
-/** One long poll for changes. */
+/** One long poll, for changes or for the turn of a key in a queue. */
 export interface WatchPoll {
-  readonly query: ChangesQuery;
+  readonly query: PolledQuery;
   readonly timeoutMs: number;
   readonly caller: Caller;
   readonly client?: ClientConnection | undefined;

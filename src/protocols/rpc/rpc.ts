@@ -364,7 +364,7 @@ class RpcSession implements WebSocketReceiver {
   private poll(request: RpcRequest, caller: Caller): void {
     const { group, body, timeoutMs, hops } = request;
     const query = decodeQuery(body);
-    if (query.kind !== "changes") {
+    if (query.kind !== "changes" && query.kind !== "turn") {
       const error = invalidRequest("watch", `the query is a ${query.kind}`);
       this.end(request, { kind: "failed", error });
       return;

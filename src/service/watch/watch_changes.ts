@@ -1,4 +1,4 @@
-/** The watch operation of all protocols: validates, authorizes and routes one long poll for changes. */
+/** The watch operation of all protocols: validates, authorizes and routes one long poll. */
 import type { ProaError } from "../../lib/errors.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { featureLevels, validateQuery, validationError } from "../../wire/mod.ts";
@@ -8,7 +8,7 @@ import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
 import { failed, type OnOutcome, type WatchPoll } from "../request.ts";
 
-/** Calls `done` once, with the next changes or with none at the timeout. Returns a function that cancels the poll. */
+/** Calls `done` once, as `Watches.poll` does. Returns a function that cancels the poll. */
 export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnOutcome): () => void {
   const { node, access, spaces, router, space, group } = context;
   const { caller, query, label = "watch" } = poll;
@@ -46,12 +46,14 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
           outcome.kind === "failed" && outcome.error.code === "UNAUTHORIZED" && access.rules !== rules
             ? start()
             : confirm(outcome);
-        const rest = passed === 0 ? query : { ...query, from: { revision: passed + 1, skip: 0 } };
+        const rest =
+          passed === 0 || query.kind === "turn" ? query : { ...query, from: { revision: passed + 1, skip: 0 } };
         const current = poll.onIdle === undefined ? poll : { ...poll, query: rest, onIdle };
         // The level decides which fields the host was asked for, so a poll that outlasts it may lack some.
         const { level } = node.view(groupZero);
+        const wantsAnnotations = query.kind === "changes" && query.annotations === true;
         const onRelayed: OnOutcome = (outcome) =>
-          outcome.kind === "done" && query.annotations === true && node.view(groupZero).level !== level
+          outcome.kind === "done" && wantsAnnotations && node.view(groupZero).level !== level
             ? start()
             : onPolled(outcome);
         cancel = node.hosts(group)
@@ -74,7 +76,7 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
  */
 function forHosts({ node }: ServiceContext, poll: WatchPoll): WatchPoll {
   const { level } = node.view(groupZero);
-  if (level >= featureLevels.annotations) return poll;
+  if (level >= featureLevels.annotations || poll.query.kind === "turn") return poll;
   const authors = poll.query.authors === true && level >= featureLevels.authors;
   return { ...poll, query: { ...poll.query, authors, annotations: false } };
 }
