@@ -79,8 +79,8 @@ export const clientMutants: readonly Mutant[] = [
   }),
   wholeMutant("client: an observer skips the time without a leader", {
     file: "src/client/leases/election.ts",
-    find: "leader?.token !== token",
-    replace: "leader?.token !== token && (leader !== null || token === 0)",
+    find: "first?.createRevision !== token",
+    replace: "first?.createRevision !== token && (first !== undefined || token === 0)",
   }),
   wholeMutant("client: a waiter misses a release right after its read", {
     file: "src/client/leases/lock_queue.ts",

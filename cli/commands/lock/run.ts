@@ -11,8 +11,8 @@ import { Supervisor } from "../../process/supervisor.ts";
 import { libraryClient } from "../../client/library.ts";
 import type { RequestOf } from "../index.ts";
 import type { Client } from "../../../src/client/client.ts";
-import type { Lock, LockOptions } from "../../../src/client/leases/lock.ts";
-import { describeHolders, type LockState } from "../../../src/client/leases/lock_entries.ts";
+import { type Lock, type LockOptions, onQueued } from "../../../src/client/leases/lock.ts";
+import type { QueueSummary } from "../../../src/client/leases/lock_queue.ts";
 import { type HintPart, proa, ProaError } from "../../../src/lib/errors.ts";
 import { timeText } from "../../../src/lib/moment.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
@@ -53,7 +53,7 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
     timeoutMs: context.globals.timeoutMs ?? undefined,
     signal: supervisor.stopped,
     command: publicName(program),
-    onWaiting: conflictExitCode === undefined ? (state) => context.output.note(waitingNote(state)) : undefined,
+    [onQueued]: conflictExitCode === undefined ? (queue) => context.output.note(waitingNote(name, queue)) : undefined,
     onRenewed: ({ heldUntil }) => supervisor.setDeadline(heldUntil),
   };
   const call = { client, name, cmd, options, noWait, supervisor };
@@ -84,7 +84,7 @@ async function runUnderLock(call: LockCall, context: Context): Promise<Ending | 
 async function runOncePer(call: LockCall, periodMs: number, context: Context): Promise<Ending | null> {
   const { client, name, options, noWait } = call;
   const onUndoFailed = ({ message }: ProaError): void => warn(`this period will not be retried: ${message}`);
-  const periodic = { ...options, wait: !noWait, onWaiting: undefined, onUndoFailed }; // cron mails all output
+  const periodic = { ...options, wait: !noWait, [onQueued]: undefined, onUndoFailed }; // cron mails all output
   let failure: Ending | undefined;
   const job = async (lock: Lock, period: Date): Promise<Ending> => {
     const ending = await runJob({ ...call, lock, period }, context);
@@ -122,10 +122,10 @@ function publicName(program: string): string {
   return /[\s=]/.test(program) ? "" : basename(program).toWellFormed();
 }
 
-function waitingNote(lock: LockState): string {
-  const others = lock.waiters.length - 1;
+function waitingNote(name: string, { holders, waiterCount }: QueueSummary): string {
+  const others = waiterCount - 1;
   const queue = others > 0 ? `; ${others} more ${others === 1 ? "is" : "are"} waiting` : "";
-  return `proa: waiting for the lock ${lock.name}, held by ${describeHolders(lock)}${queue}`;
+  return `proa: waiting for the lock ${name}, held by ${holders}${queue}`;
 }
 
 /** Throws LOCK_LOST, or the reason of a stop that came before the start. */

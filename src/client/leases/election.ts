@@ -1,11 +1,15 @@
 /** Leader election among clients: a lock whose holder publishes a value that other clients can observe. */
 import type { CallOptions, ReadOptions } from "../calls.ts";
+import { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { bytesOf, type KeyValue } from "../keys/key_value.ts";
-import { mirror } from "../watch/mirror.ts";
 import { stoppable, withDeferredError } from "../watch/stoppable.ts";
+import { isOutage } from "../watch/mirror.ts";
 import { lockKeyPrefix, type Lock, type LockOptions } from "./lock.ts";
+import { type QueueClient, readQueueHead } from "./queue_head.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { hideFields } from "../../lib/hidden_fields.ts";
+import { mark } from "../../lib/simulation.ts";
 
 /** The leader of an {@link Election}. */
 export interface Leader {
@@ -15,13 +19,15 @@ export interface Leader {
   readonly token: number;
 }
 
+type ElectionClient = KeyStore & QueueClient & { lock(name: string, options: LockOptions): Promise<Lock> };
+
 /** A leader election among clients, from `client.election`. Candidates become the leader in arrival order. */
 export class Election {
   private readonly prefix: string;
 
   /** Programs call `client.election`. */
   constructor(
-    private readonly client: KeyStore & { lock(name: string, options: LockOptions): Promise<Lock> },
+    private readonly client: ElectionClient,
     /** The name of the election, and of the lock whose queue it shares. */
     readonly name: string,
   ) {
@@ -43,31 +49,58 @@ export class Election {
   async leader(options: CallOptions = {}): Promise<Leader | null> {
     this.client.checkOptions("get", options, "leader");
     const { timeoutMs, signal, consistency, revision }: ReadOptions = options;
-    const candidates: KeyValue[] = [];
-    for await (const item of this.client.scan({ prefix: this.prefix }, { timeoutMs, signal, consistency, revision }))
-      candidates.push(item);
-    return leaderOf(candidates);
+    const read = { timeoutMs, signal, consistency, revision };
+    return leaderOf((await readQueueHead(this.client, { prefix: this.prefix, limit: 1 }, read)).items[0]);
   }
 
   /** Yields the current leader, and then every change of leader. */
   observe(options: Pick<CallOptions, "signal"> = {}): AsyncGenerator<Leader | null, void, void> {
     return withDeferredError(() => {
       this.client.checkOptions("observe", options);
-      return stoppable({ signal: options.signal }, (signal) => leadersOf(mirror(this.client, this.prefix, signal)));
+      return stoppable({ signal: options.signal }, (signal) => leadersOf(this.client, this.prefix, signal));
     });
   }
 }
 
-async function* leadersOf(states: AsyncIterable<readonly KeyValue[]>): AsyncGenerator<Leader | null, void, void> {
+/**
+ * Watches only the leader's key, so a candidate that joins or leaves wakes no observer. The next leader is read at the
+ * revision of the change, so that none is skipped. Only the first read fails if the cluster is unreachable.
+ */
+async function* leadersOf(
+  client: ElectionClient,
+  prefix: string,
+  signal: AbortSignal,
+): AsyncGenerator<Leader | null, void, void> {
+  const pin = new HistoryPin();
+  /** The revision of the next read; undefined for the current one. */
+  let revision: number | undefined;
   let token: number | undefined = 0;
-  for await (const candidates of states) {
-    const leader = leaderOf(candidates);
-    if (leader?.token !== token) yield leader;
-    token = leader?.token;
+  for (;;) {
+    try {
+      const head = await readQueueHead(client, { prefix, limit: 1 }, pin.add({ signal, revision }));
+      const [first] = head.items;
+      if (first?.createRevision !== token) {
+        token = first?.createRevision;
+        yield leaderOf(first);
+      }
+      const selection = first === undefined ? { prefix } : { key: first.key };
+      const only = first === undefined ? "put" : "delete";
+      const from: number = (revision ?? head.revision) + 1;
+      for await (const change of client.watch(selection, pin.add({ from, only, signal } as const))) {
+        revision = change.revision;
+        break;
+      }
+    } catch (error) {
+      if (!(error instanceof ProaError) || signal.aborted) throw error;
+      if (error.code === "COMPACTED" || error.code === "FUTURE_REVISION") {
+        mark("client: leader read again");
+        pin.id = null; // the cluster may have been restored
+        revision = undefined;
+      } else if (token === 0 || !isOutage(error)) throw error;
+    }
   }
 }
 
-function leaderOf(candidates: readonly KeyValue[]): Leader | null {
-  const [first] = candidates.toSorted((a, b) => a.createRevision - b.createRevision);
+function leaderOf(first: KeyValue | undefined): Leader | null {
   return first === undefined ? null : { value: first.text, token: first.createRevision };
 }

@@ -20,6 +20,9 @@ import { mark } from "../../lib/simulation.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { hideFields } from "../../lib/hidden_fields.ts";
 
+/** The key of an option that only `proa lock` uses. @internal */
+export const onQueued = Symbol("on queued");
+
 /** The options of `lock` and `tryLock`. */
 export interface LockOptions {
   /** How long the lock outlives a holder that vanishes, in milliseconds: at least 1000. Default: 15,000. */
@@ -34,8 +37,13 @@ export interface LockOptions {
   readonly value?: Bytes | undefined;
   /** The program that the default value names. Other clients can read it. Default: the file name of the script. */
   readonly command?: string | undefined;
-  /** Called when this client has joined the queue and must wait. Its own entry is among the waiters. */
+  /**
+   * Called when this client has joined the queue and must wait. Its own entry is among the waiters. The call reads the
+   * whole queue for this, so leave it out if hundreds of clients may wait.
+   */
   readonly onWaiting?: ((lock: LockState) => void) | undefined;
+  /** Like {@link onWaiting}, but reads only the head of the queue. @internal */
+  readonly [onQueued]?: LockRequest["onQueued"];
   /** Called after each renewal, which moves {@link Lock.heldUntil} forward. */
   readonly onRenewed?: ((lock: Lock) => void) | undefined;
 }
@@ -161,7 +169,8 @@ async function attempt(
       { code: "LOCK_LOST", action: `hold the lock ${name} any longer` },
       pin.add(limit.call),
     );
-    const entry = new QueueEntry(session, { name, prefix, holders, value, limit, onWaiting }, sessions);
+    const request = { name, prefix, holders, value, limit, onWaiting, onQueued: options[onQueued] };
+    const entry = new QueueEntry(session, request, sessions);
     const turn = await takeTurn(entry);
     if (turn !== "held" || session.ended.aborted) {
       await session.abandon();

@@ -134,10 +134,10 @@ export function describeEntry({ host, pid, user, command, value, lease }: LockEn
 /** The most holders of a semaphore that a message names. */
 const namedHoldersMax = 3;
 
-/** Names the holders of a lock in one line. */
-export function describeHolders({ holders }: LockState): string {
+/** Names the holders of a lock in one line. `holders` may be only the first of `count`. */
+export function describeHolders({ holders }: Pick<LockState, "holders">, count = holders.length): string {
   const named = holders.slice(0, namedHoldersMax).map(describeEntry).join(", ");
-  return holders.length > namedHoldersMax ? `${named} and ${holders.length - namedHoldersMax} more` : named;
+  return count > namedHoldersMax ? `${named} and ${count - namedHoldersMax} more` : named;
 }
 
 /** The longest text from another client that a message quotes. Characters. */

@@ -1,22 +1,27 @@
 /**
  * The queue of a lock: keys under the lock's prefix, ordered by creation, each in a session of its owner. The first keys
- * hold the lock. Every other owner watches for the deletion of an earlier key.
+ * hold the lock. Every other owner waits until a node reports its turn.
  */
 import { isShortTimeout } from "../call_errors.ts";
 import { abortAt } from "../../lib/deadlines.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { anySignal } from "../../lib/signals.ts";
+import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
-import { featureLevels } from "../../wire/mod.ts";
+import { featureLevels, nullIfUnknownToNode } from "../../wire/mod.ts";
 import type { CallOptions } from "../calls.ts";
 import { isOtherHistory } from "../history_pin.ts";
 import { bytesOf, type Bytes, type KeyValue } from "../keys/key_value.ts";
 import { putOperation } from "../keys/operations.ts";
+import { rangeOf } from "../keys/selection.ts";
 import { txnOperation } from "../keys/txn.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { backoffMs } from "../retry.ts";
 import { describeHolders, lockOf, type LockState } from "./lock_entries.ts";
-import { lockKeyOf, readLockKeys } from "./lock_listing.ts";
+import { lockKeyOf } from "./lock_listing.ts";
+import { type QueueHead, readQueue, readQueueHead } from "./queue_head.ts";
 import { isPassing, type LeaseSession, type LeaseSessions } from "./session.ts";
+import { pollTurn, turnOperation } from "./turn_poll.ts";
 import type { WaitLimit } from "./wait_limit.ts";
 
 export interface LockRequest {
@@ -26,6 +31,14 @@ export interface LockRequest {
   readonly value: Bytes;
   readonly limit: WaitLimit;
   readonly onWaiting: ((lock: LockState) => void) | undefined;
+  readonly onQueued: ((queue: QueueSummary) => void) | undefined;
+}
+
+/** What a message says about a queue. */
+export interface QueueSummary {
+  /** Names the holders in one line. */
+  readonly holders: string;
+  readonly waiterCount: number;
 }
 
 /** `lost`: the entry or its lease has vanished, and the client must start again. */
@@ -33,7 +46,11 @@ export type Turn = "held" | "taken" | "lost";
 
 /** How long a waiter that has timed out tries to find out the holder. Milliseconds. */
 const holderLookupMs = 1000;
-/** An entry is watched from this age on, so that a lock that is held briefly costs no further request. Milliseconds. */
+/** How many of the oldest entries are read to name the holders. */
+const headEntriesMax = 16;
+/** How often a waiter asks for its turn while the node refuses its poll. Milliseconds. */
+const refusedPollMs = 1000;
+/** A held entry is watched after this time, so that a lock that is held briefly costs no further request. Milliseconds. */
 const watchDelayMs = 20;
 
 /** An entry in the queue of a lock. */
@@ -41,8 +58,8 @@ export class QueueEntry {
   readonly key: string;
   /** The create revision of the key; 0 until the key exists. */
   token = 0;
-  /** Cleared after its one call. */
-  private onWaiting: LockRequest["onWaiting"];
+  private isAnnounced = false;
+  private isGuarded = false;
 
   constructor(
     readonly session: LeaseSession,
@@ -50,7 +67,6 @@ export class QueueEntry {
     private readonly sessions: LeaseSessions,
   ) {
     this.key = `${request.prefix}${session.lease.id}`;
-    this.onWaiting = request.onWaiting;
   }
 
   /** Joins the end of the queue. Returns false if that took so long that the lease has already expired. */
@@ -59,7 +75,7 @@ export class QueueEntry {
     const command = { key: bytesOf(this.key), value: bytesOf(request.value, "value"), lease: session.lease.id };
     const operation = putOperation({ ...command, ifRevision: 0 });
     const { status, modRevision } = await this.sessions.client.run(operation, session.pin.add(request.limit.call));
-    if (status === "ok") void this.guard(modRevision);
+    if (status === "ok") this.onCreated(modRevision);
     return status === "ok";
   }
 
@@ -67,8 +83,11 @@ export class QueueEntry {
   async tryTurn(): Promise<Turn> {
     const { key, session } = this;
     const { prefix, holders, value, limit } = this.request;
+    const { client } = this.sessions;
+    const read = (countMax?: number) =>
+      readQueue(client, prefix, session.pin.add({ ...limit.call, keysOnly: true }), countMax);
     for (;;) {
-      const { queue, revision } = await this.queue({ ...limit.call, keysOnly: true });
+      const { queue, revision } = await read(holders);
       if (queue.length >= holders) return "taken";
       // Compatibility (0.1.0): its clusters cannot compare a range, and a lock must not raise their feature level.
       if (this.sessions.router.level < featureLevels.ranges) break;
@@ -76,13 +95,15 @@ export class QueueEntry {
         if: [{ every: { prefix }, createRevision: revision + 1, is: "<" }],
         then: [{ put: key, value, lease: session.lease.id }],
       });
-      const result = await this.sessions.client.run(operation, session.pin.add(limit.call));
+      const result = await client.run(operation, session.pin.add(limit.call));
       if (!result.succeeded) continue; // another client has joined since the read
-      void this.guard(result.revision);
+      this.onCreated(result.revision);
+      void this.guard();
       return "held";
     }
     if (!(await this.join())) return "lost";
-    return this.turnIn((await this.queue({ ...limit.call, keysOnly: true })).queue);
+    void this.guard();
+    return this.turnIn((await read()).queue);
   }
 
   /** Waits in the queue. Rejects at the limit. */
@@ -93,13 +114,16 @@ export class QueueEntry {
     const timeout = limit.deadline === Infinity ? null : abortAt(clock, limit.deadline);
     const { signal, unlink } = anySignal(limit.signal, timeout?.signal, session.ended);
     try {
-      for (;;) {
-        const turn = await this.awaitDeletion(signal).catch(async (error: unknown) => {
+      for (let failures = 0; ;) {
+        try {
+          const turn = await this.awaitChange(signal);
+          if (turn === "held") void this.guard();
+          if (turn !== "taken") return turn;
+          failures = 0;
+        } catch (error) {
           if (signal.aborted || isOtherHistory(error) || !isPassing(error)) throw error;
-          await pause(clock, backoffMs(1), { signal }); // the entry keeps its place while its session lasts
-          return "taken" as const;
-        });
-        if (turn !== "taken") return turn;
+          await pause(clock, backoffMs(++failures), { signal }); // the entry keeps its place while its session lasts
+        }
       }
     } catch (error) {
       limit.signal?.throwIfAborted();
@@ -112,29 +136,79 @@ export class QueueEntry {
     }
   }
 
-  /** Reads the queue. If the lock is taken, returns only after an earlier entry was deleted. */
+  /** One step of the wait. It returns `taken` only after it has waited for a while. */
+  private async awaitChange(signal: AbortSignal): Promise<Turn> {
+    if (!this.isAnnounced) await this.announce(signal);
+    const turn = await this.poll(signal).catch(nullIfUnknownToNode);
+    if (turn === null) return this.awaitDeletion(signal);
+    return turn === "waiting" ? "taken" : turn;
+  }
+
+  /** Calls `onWaiting` and `onQueued` if the entry must wait. */
+  private async announce(signal: AbortSignal): Promise<void> {
+    const { name, prefix, holders, onWaiting, onQueued } = this.request;
+    const { client } = this.sessions;
+    const options = this.readOptions(signal);
+    const head = onQueued === undefined ? null : await this.readHead(options);
+    const all = onWaiting === undefined ? null : await readQueue(client, prefix, options);
+    this.isAnnounced = true;
+    if (head !== null && head.matches >= holders) onQueued?.(this.summaryOf(head, head.count));
+    if (all !== null && this.turnIn(all.queue) === "taken")
+      onWaiting?.(lockOf(name, all.queue.map(lockKeyOf), holders));
+  }
+
+  /** If the node has no memory for another poll, the entry keeps its place and asks at intervals. */
+  private async poll(signal: AbortSignal): ReturnType<typeof pollTurn> {
+    const { key, token, session } = this;
+    const { client, router, clock } = this.sessions;
+    const { prefix, holders } = this.request;
+    const own = { key: bytesOf(key), token, lease: session.lease.id };
+    const query = { kind: "turn", ...rangeOf({ prefix }), ...own, holders } as const;
+    try {
+      return await pollTurn(query, { router, pin: session.pin, signal });
+    } catch (error) {
+      if (!(error instanceof ProaError) || error.code !== "OVERLOADED") throw error;
+      mark("client: lock waiter without a poll");
+      const turn = await client.run(turnOperation(query), this.readOptions(signal));
+      if (turn === "waiting") await pause(clock, refusedPollMs, { signal });
+      return turn;
+    }
+  }
+
+  /**
+   * Reads the whole queue. If the lock is taken, returns only after an earlier entry was deleted. Compatibility (0.6.0):
+   * nodes cannot wait for a turn.
+   */
   private async awaitDeletion(signal: AbortSignal): Promise<Turn> {
-    const { session, onWaiting } = this;
-    const { client, clock } = this.sessions;
-    const { name, prefix, holders } = this.request;
-    const timeoutMs = Math.max(1, session.validity.lostAt - clock.now());
-    const { queue, revision } = await this.queue({ signal, timeoutMs, keysOnly: onWaiting === undefined });
+    const { client } = this.sessions;
+    const { prefix, holders } = this.request;
+    void this.guard(); // the watch below does not show a loss of the own key
+    const { queue, revision } = await readQueue(client, prefix, { ...this.readOptions(signal), keysOnly: true });
     const turn = this.turnIn(queue);
     if (turn !== "taken") return turn;
-    this.onWaiting = undefined;
-    onWaiting?.(lockOf(name, queue.map(lockKeyOf), holders));
     // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
     const watched = holders === 1 ? { key: lastOf(this.predecessorsIn(queue)).key } : { prefix };
-    const changes = client.watch(watched, session.pin.add({ from: revision + 1, only: "delete", signal } as const));
-    for await (const { events } of changes) if (events.length > 0) break;
+    const options = this.session.pin.add({ from: revision + 1, only: "delete", signal } as const);
+    for await (const { events } of client.watch(watched, options)) if (events.length > 0) break;
     return turn;
   }
 
-  /** Ends the session when its key is deleted or detached: the next client may then take the lock, or none ever. */
-  private async guard(token: number): Promise<void> {
-    const { key, session } = this;
+  /** A read of a waiter may take as long as its session lasts. */
+  private readOptions(signal: AbortSignal): CallOptions {
+    const { validity, pin } = this.session;
+    return pin.add({ signal, timeoutMs: Math.max(1, validity.lostAt - this.sessions.clock.now()) });
+  }
+
+  private onCreated(token: number): void {
     this.token = token;
-    session.ownKey = { key, createRevision: token, isShared: false };
+    this.session.ownKey = { key: this.key, createRevision: token, isShared: false };
+  }
+
+  /** Ends the session when its key is deleted or detached: the next client may then take the lock, or none ever. */
+  private async guard(): Promise<void> {
+    const { key, session } = this;
+    if (this.isGuarded) return;
+    this.isGuarded = true;
     await pause(this.sessions.clock, watchDelayMs, { closing: session.ended });
     await session.watchKey(key, async (item) => {
       if (item === null || !this.isOwn(item)) session.lose(await session.lossOfKey(item));
@@ -150,36 +224,35 @@ export class QueueEntry {
     return this.predecessorsIn(queue).length < this.request.holders ? "held" : "taken";
   }
 
-  private predecessorsIn<Item extends { readonly createRevision: number }>(queue: readonly Item[]): readonly Item[] {
+  private predecessorsIn(queue: readonly KeyValue[]): readonly KeyValue[] {
     return queue.filter(({ createRevision }) => createRevision < this.token);
   }
 
-  /** Names the holders. Reads the queue again, because a waiter watches only its predecessor. */
+  /** Names the holders, which a waiter does not know. */
   private async timeoutError(): Promise<NotAppliedError> {
-    const { name, prefix, holders, limit } = this.request;
-    const lookup = readLockKeys(this.sessions.client, prefix, { timeoutMs: holderLookupMs, signal: limit.signal });
-    const [keys] = await Promise.all([lookup.catch(() => []), this.session.abandon()]);
-    const outage = keys.length === 0 ? this.sessions.router.outageError(`lock ${name}`) : null;
+    const { name, limit } = this.request;
+    const lookup = this.readHead({ timeoutMs: holderLookupMs, signal: limit.signal });
+    const [head] = await Promise.all([lookup.catch(() => null), this.session.abandon()]);
+    const outage = head === null ? this.sessions.router.outageError(`lock ${name}`) : null;
     if (outage !== null) return new NotAppliedError("WAIT_TIMEOUT", outage.message, outage.detail);
-    const earlier = this.predecessorsIn(keys);
-    const by = earlier.length === 0 ? "" : ` by ${describeHolders(lockOf(name, earlier, holders))}`;
+    const by = head === null || head.matches === 0 ? "" : ` by ${this.summaryOf(head, head.matches).holders}`;
     const isCutShort = by === "" && isShortTimeout(limit.timeoutMs);
     const problem = isCutShort ? "the timeout was too short" : `it was still held after ${limit.timeoutMs} ms${by}`;
     return new NotAppliedError("WAIT_TIMEOUT", `Cannot lock ${name}: ${problem}`);
   }
 
-  /** All queue entries at one revision. */
-  private async queue(
-    limits: CallOptions & { readonly keysOnly: boolean },
-  ): Promise<{ queue: readonly KeyValue[]; revision: number }> {
-    const { client } = this.sessions;
-    const { prefix } = this.request;
-    const options = this.session.pin.add(limits);
-    const { items, next, revision } = await client.range({ prefix }, options);
-    if (next === null) return { queue: items, revision };
-    const queue: KeyValue[] = [];
-    for await (const item of client.scan({ prefix }, { ...options, revision })) queue.push(item);
-    return { queue, revision };
+  /** The oldest entries before this one. */
+  private readHead(options: CallOptions): Promise<QueueHead> {
+    const request = { prefix: this.request.prefix, limit: headEntriesMax, before: this.token };
+    return readQueueHead(this.sessions.client, request, options);
+  }
+
+  /** Describes a queue of `count` entries. Beyond its head, all clients are assumed to agree on the number of holders. */
+  private summaryOf({ items, matches }: QueueHead, count: number): QueueSummary {
+    const { name, holders: holdersMax } = this.request;
+    const { holders, waiters } = lockOf(name, items.map(lockKeyOf), holdersMax);
+    const holderCount = waiters.length > 0 ? holders.length : Math.max(holders.length, Math.min(matches, holdersMax));
+    return { holders: describeHolders({ holders }, holderCount), waiterCount: count - holderCount };
   }
 }
 

@@ -20,6 +20,7 @@ import { isTransient } from "../watch/watch.ts";
 import { withStart } from "../watch/watch_starts.ts";
 import { KeepAlive, type Loss } from "./keep_alive.ts";
 import { grantOperation, leaseQueryOperation, renewOperation, revokeOperation } from "./operations.ts";
+import type { TurnRouter } from "./turn_poll.ts";
 import { LeaseValidity } from "./validity.ts";
 
 /** The client methods that a session uses. */
@@ -73,7 +74,7 @@ export class LeaseSessions {
     readonly client: SessionClient,
     readonly platform: Platform,
     readonly timeoutMs: number,
-    readonly router: ConnectionState,
+    readonly router: ConnectionState & TurnRouter,
   ) {
     this.clock = platform.clock;
   }

@@ -44,12 +44,16 @@ export async function* mirrorEvents(
       yield* store.watch(selection, pin.add({ initial: true, signal }));
     } catch (error) {
       if (!(error instanceof ProaError) || signal?.aborted === true) throw error;
-      const isOutage = isReload && isTransient(error) && error.code !== "STOPPING"; // STOPPING: the client was closed
-      if (!isOutage && error.code !== "COMPACTED" && error.code !== "FUTURE_REVISION") throw error;
+      if (!(isReload && isOutage(error)) && error.code !== "COMPACTED" && error.code !== "FUTURE_REVISION") throw error;
     }
     mark("client: copy loaded again");
     yield "reload";
   }
+}
+
+/** Whether a read may succeed later. STOPPING means that the client was closed. */
+export function isOutage(error: ProaError): boolean {
+  return isTransient(error) && error.code !== "STOPPING";
 }
 
 /** Yields all keys under `prefix`, now and after each revision that changes one. For a small number of keys. */
