@@ -39,7 +39,7 @@ export const routingMutants: readonly Mutant[] = [
     "",
   ),
   mutant("a request is counted again for each attempt", router, "pending.counted ||=", "pending.counted ="),
-  mutant("a stop does not drain", assembly, "running.defer(() => drain(node, service))", ""),
+  mutant("a stop does not drain", assembly, "running.defer(() => drain(node, service, etcd))", ""),
   mutant(
     "a stop does not wait for forwarded writes",
     router,

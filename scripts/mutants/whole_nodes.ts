@@ -166,9 +166,9 @@ export const wholeNodeMutants: readonly Mutant[] = [
     replace: "",
   }),
   mutant("an etcd lock is granted on an ended lease", {
-    file: "src/protocols/etcd/queue_keys.ts",
-    find: "if (!isQueued) return false;",
-    replace: "",
+    file: "src/protocols/etcd/contenders.ts",
+    find: 'return turn === "held" && ',
+    replace: 'return turn !== "waiting" && ',
   }),
   mutant("an eviction drops every response", {
     file: "src/store/commands.ts",

@@ -142,7 +142,7 @@ async function openPorts(
     service,
     etcd,
     serve(tasksOf) {
-      running.defer(() => drain(node, service));
+      running.defer(() => drain(node, service, etcd));
       for (const task of [new SpareKeeper(node, logger), ...(tasksOf?.(context) ?? [])])
         running.defer(startTask(task, context, logger));
     },

@@ -5,10 +5,15 @@ import { pause } from "../lib/sleep.ts";
 
 /** The time limit for the drain. Milliseconds. */
 export const drainMs = 3000;
+/** The part of that time in which the waiters of etcd's locks may leave their queues. */
+const leavingMs = 1000;
 
-export function drain(node: Node, service: Service): Promise<void> {
+export function drain(node: Node, service: Service, etcd: { drain(): Promise<unknown> } | null): Promise<void> {
+  const { clock } = service.context;
   node.emit({ kind: "stopping", facts: {} });
-  return pause(service.context.clock, drainMs, { until: Promise.all([service.drain(), transferLeaderships(node)]) });
+  const drained =
+    etcd === null ? service.drain() : pause(clock, leavingMs, { until: etcd.drain() }).then(() => service.drain());
+  return pause(clock, drainMs, { until: Promise.all([drained, transferLeaderships(node)]) });
 }
 
 /** On a graceful stop, transfers leadership of every group that the node leads, which avoids an election timeout. */

@@ -7,7 +7,6 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { Holdings } from "../../src/lib/memory/mod.ts";
 import { resetOutput } from "../../src/net/http/output_buffers.ts";
 import { OpenPolls } from "../../src/protocols/rpc/open_polls.ts";
-import { suspendSlices } from "../../src/service/slices.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 import { VirtualClock } from "../helpers/virtual_clock.ts";
@@ -137,13 +136,10 @@ test("a candidate waits behind candidates whose values exceed a response", () =>
     expect((await elected).leader.name).toEqual(bytes("election"));
   }));
 
-test("a waiter takes memory while it reads its queue, and returns it while it waits", () =>
+test("a waiter holds no memory for work while it waits", () =>
   withSmallNode(async ({ client, etcd, service: { context } }) => {
     await Promise.all(Array.from({ length: 1000 }, (_, at) => client.put(`lock/k${at}`, "")));
-    const { promise: resumed, resolve: resume } = Promise.withResolvers();
-    suspendSlices(resumed);
     const locked = etcd.invoke("Lock/Lock", { name: bytes("lock") });
-    await until("the page of the queue is counted", () => context.memory.usedBytes > 250_000).finally(resume);
     await until(() => context.watches.count === 1 && context.memory.usedBytes === 0);
     await client.deleteRange({ prefix: "lock/k" });
     await locked;

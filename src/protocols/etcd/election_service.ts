@@ -3,11 +3,12 @@ import { written } from "../../lib/byte_writer.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { successor } from "../../lib/key_order.ts";
 import { readTxnResult, writeDelete, writePut, writeTxn } from "../../wire/mod.ts";
+import { ClientLiveness, type QueueCall } from "./client_liveness.ts";
 import { done } from "./commands.ts";
+import type { Contenders, Waiter } from "./contenders.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, statusOfFailure } from "./errors.ts";
 import { keyValueOf, leaseOf, noBytes } from "./key_values.ts";
-import { sessionExpired } from "./lock_service.ts";
 import {
   CampaignRequest,
   CampaignResponse,
@@ -20,39 +21,24 @@ import {
 import { HeaderOnlyResponse, type KeyValue } from "./proto/kv_messages.ts";
 import type { MessageOf } from "./proto/schema.ts";
 import { keepAuthenticated } from "./permission.ts";
-import {
-  enqueue,
-  firstInQueue,
-  toUnknownError,
-  ClientLiveness,
-  type QueueCall,
-  queueCall,
-  queueOf,
-  waitForTurn,
-} from "./queue_keys.ts";
+import { firstInQueue, toUnknownError, queueCall, queueOf } from "./queue_keys.ts";
 import { type Rpc, type Sink, streaming } from "./rpc.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
 import type { StoreAccess } from "./store_access.ts";
-import { holdWaiter } from "./open_calls.ts";
 
-export function electionService(): readonly Rpc[] {
+export function electionService(contenders: Contenders): readonly Rpc[] {
   return [
     queueCall(
       ["/v3electionpb.Election/Campaign", "/v3/election/campaign"],
       CampaignRequest,
       CampaignResponse,
       async ({ name, lease, value }, call) => {
-        const { context, onGone } = call;
-        using _memory = holdWaiter(call, name.length + value.length);
-        const liveness = new ClientLiveness();
-        onGone(liveness.disconnect);
-        const waiter = await enqueue(context, name, { lease, value });
-        const leader = { name, key: waiter.key, rev: waiter.revision, lease: waiter.lease };
-        if (waiter.valueBefore !== null && Buffer.compare(waiter.valueBefore, value) !== 0)
-          await writeAsLeader(context, leader, value);
-        if (!(await waitForTurn(call, name, { waiter, liveness }))) throw sessionExpired();
-        return { header: headerOf(context, waiter.storeRevision), leader };
+        const { context } = call;
+        const leaderOf = ({ key, revision, lease }: Waiter): LeaderKey => ({ name, key, rev: revision, lease });
+        const replaceValue = (found: Waiter): Promise<unknown> => writeAsLeader(context, leaderOf(found), value);
+        const waiter = await contenders.acquire(call, { name, lease, value, replaceValue });
+        return { header: headerOf(context, waiter.storeRevision), leader: leaderOf(waiter) };
       },
     ),
     queueCall(

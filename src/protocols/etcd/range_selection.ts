@@ -1,6 +1,7 @@
 /** Filters, sorts and limits the keys of a range as etcd does. With a limit, it keeps only about that many keys. */
 import { pageSize } from "../../lib/simulation.ts";
 import { mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
+import { type CreatedQuery, createdLimitMax } from "../../wire/mod.ts";
 import { noBytes } from "./key_values.ts";
 import { type KeyValue, type RangeRequest, sortOrders, sortTargets } from "./proto/kv_messages.ts";
 
@@ -102,6 +103,28 @@ function limitsBeforeSorting({ sort_order: order, sort_target: target, limit }: 
 /** Whether the request wants keys in ascending order, unfiltered. */
 export function isPlain(request: RangeRequest): boolean {
   return isDefaultOrder(request) && !hasFilters(request);
+}
+
+/**
+ * The store's form of a request for the first or last keys by their creation, which etcd's recipes for locks and
+ * elections send. Null for any other request.
+ */
+export function creationSelectionOf(
+  request: RangeRequest,
+): Pick<CreatedQuery, "order" | "createdMin" | "createdMax" | "limit" | "keysOnly"> | null {
+  const { limit, min_create_revision: createdMin, max_create_revision: createdMax } = request;
+  const order = sortOrders[request.sort_order];
+  if (sortTargets[request.sort_target] !== "CREATE" || order === "NONE" || request.count_only) return null;
+  if (request.range_end.length === 0 || limit < 1 || limit > createdLimitMax) return null;
+  if (request.min_mod_revision !== 0 || request.max_mod_revision !== 0) return null;
+  if (![createdMin, createdMax].every((bound) => bound >= 0 && Number.isSafeInteger(bound))) return null;
+  return {
+    order: order === "DESCEND" ? "newest" : "oldest",
+    createdMin,
+    createdMax: createdMax || Number.MAX_SAFE_INTEGER,
+    limit,
+    keysOnly: request.keys_only,
+  };
 }
 
 export function isDefaultOrder({ sort_order: order, sort_target: target }: RangeRequest): boolean {

@@ -3,12 +3,15 @@ import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { successor, nextStart } from "../../lib/key_order.ts";
 import { spend } from "../../service/slices.ts";
-import type { KeyRange, RangeItem } from "../../wire/mod.ts";
+import type { CreatedQuery, KeyRange, RangeItem } from "../../wire/mod.ts";
 import {
+  nullIfUnknownToNode,
   readCountResponse,
+  readCreatedResponse,
   readGetResponse,
   readRangeResponse,
   writeCount,
+  writeCreatedQuery,
   writeGetAt,
   writeRange,
 } from "../../wire/mod.ts";
@@ -20,7 +23,7 @@ import type { StoreAccess } from "./store_access.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
 import { sizeText } from "../../lib/size.ts";
 import { pagesOf } from "../../lib/pages.ts";
-import { isPlain, Selection } from "./range_selection.ts";
+import { creationSelectionOf, isPlain, Selection } from "./range_selection.ts";
 import { isResponseTooLarge } from "../../service/errors.ts";
 import { costOf } from "../../lib/memory/mod.ts";
 
@@ -76,7 +79,9 @@ async function readWith(reader: RangeReader, request: RangeRequest): Promise<Fou
     const rest = more && last !== undefined ? await reader.count({ start: successor(last.key), end: range.end }) : 0;
     return { revision: reader.revision, kvs, more, count: kvs.length + rest };
   }
-  return readAndSelect(request, range, reader);
+  const selection = creationSelectionOf(request);
+  const found = selection === null ? null : await reader.byCreation({ ...range, ...selection });
+  return found ?? readAndSelect(request, range, reader);
 }
 
 /** Reads all keys to select among them. Fetches only the selected values if that reads less data. */
@@ -151,6 +156,20 @@ export class RangeReader {
         memory?.add(-page.heldBytes);
       }
     }
+  }
+
+  /** The oldest or newest keys of a range. Null if the store cannot order the range, so that the caller must read it. */
+  async byCreation(request: Omit<CreatedQuery, "kind" | "revision">): Promise<FoundRange | null> {
+    const query = { ...request, revision: this.at };
+    const response = await this.query((writer) => writeCreatedQuery(writer, query)).then(
+      readCreatedResponse,
+      nullIfUnknownToNode,
+    );
+    if (response === null) return null;
+    this.pinRevision(response.revision);
+    const kvs = response.items.map(({ key, state }) => keyValueOf(key, state));
+    new KeptKeys(this.store).set(kvs);
+    return { revision: this.revision, kvs, more: response.matches > kvs.length, count: response.count };
   }
 
   /** How many keys there are in the range. */

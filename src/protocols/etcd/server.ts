@@ -16,6 +16,7 @@ import { Clients } from "./clients.ts";
 import { clusterService } from "./cluster_service.ts";
 import { Compactions } from "./compactions.ts";
 import { withMetrics } from "./call_metrics.ts";
+import { Contenders } from "./contenders.ts";
 import { electionService } from "./election_service.ts";
 import { leaderPatience, withInterceptors } from "./interceptors.ts";
 import { errorResponse, JsonGateway, type ReceiveBody } from "./json_gateway.ts";
@@ -110,6 +111,8 @@ export interface EtcdServer {
   readonly methods: ReadonlyMap<string, GrpcMethod>;
   /** Their descriptions, from which the simulator draws requests. */
   readonly rpcs: readonly Rpc[];
+  /** Ends the calls that wait for a lock or an election. They need the service to delete their keys. */
+  drain(): Promise<unknown>;
   stop(): Promise<void>;
 }
 
@@ -129,7 +132,8 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const { contextOf, groupOf } = new Clients(service, { settings, level: featureLevelOf(service) }, options.space);
   const traffic = new Traffic();
   const compactions = new Compactions(service.node);
-  const rpcs = rpcsOf(members, traffic, compactions)
+  const contenders = new Contenders();
+  const rpcs = rpcsOf(members, traffic, compactions, contenders)
     .map((rpc) => withInterceptors(rpc, members, patience))
     .map(withHolding)
     .map((rpc) => withMetrics(rpc, service.requests, traffic));
@@ -174,6 +178,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     ports: servers.map(({ port }) => port),
     methods: api.methods,
     rpcs,
+    drain: () => contenders.drain(),
     async stop() {
       reconciler.stop();
       stopWatchingQuota();
@@ -266,7 +271,12 @@ function holdWebSocket(
 }
 
 /** Every call of the API. */
-export function rpcsOf(members: EtcdMembers, traffic: Traffic, compactions: Compactions): readonly Rpc[] {
+export function rpcsOf(
+  members: EtcdMembers,
+  traffic: Traffic,
+  compactions: Compactions,
+  contenders = new Contenders(),
+): readonly Rpc[] {
   return [
     ...authService(),
     ...kvService(),
@@ -274,8 +284,8 @@ export function rpcsOf(members: EtcdMembers, traffic: Traffic, compactions: Comp
     ...leaseService(),
     ...clusterService(members),
     ...maintenanceService(compactions),
-    ...lockService(),
-    ...electionService(),
+    ...lockService(contenders),
+    ...electionService(contenders),
     ...healthService(),
   ];
 }

@@ -54,6 +54,11 @@ export class StoreAccess {
     return new StoreAccess(this.shared, this.caller, memory);
   }
 
+  /** The same access in the name of another caller. */
+  as(caller: Caller): StoreAccess {
+    return new StoreAccess(this.shared, caller, this.memory);
+  }
+
   get acknowledgedRevision(): number {
     return this.shared.acknowledgedRevision;
   }

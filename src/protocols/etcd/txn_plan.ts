@@ -20,11 +20,14 @@ import {
 import { etcdError } from "./errors.ts";
 import { keyValueOf, leaseOf, rangeOf, textOf } from "./key_values.ts";
 import type { KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp } from "./proto/kv_messages.ts";
-import { filterAndSort } from "./range_selection.ts";
+import { creationSelectionOf, filterAndSort } from "./range_selection.ts";
 import { type FoundRange, countAsResponse, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
 import type { StoreAccess } from "./store_access.ts";
 import type { ObservedKey } from "./txn_compare.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
+
+/** The most keys that a transaction lists in the log to find the oldest or newest of them. */
+const queueKeysMax = 16;
 
 /** The store's result for a branch. */
 export interface BranchResult {
@@ -52,7 +55,8 @@ export class TxnPlan {
     );
     this.rangeKeysMax = Math.floor(scanCostMax / 2 / Math.max(1, wide.length));
     this.branch = new ByteWriter(operations.reduce((bytes, operation) => bytes + estimatedBytes(operation), 0));
-    for (const operation of operations) this.add(operation);
+    const lastWrite = operations.findLastIndex(({ request_range: range }) => range === null);
+    for (const [position, operation] of operations.entries()) this.add(operation, position > lastWrite);
   }
 
   get bytes(): Uint8Array {
@@ -91,11 +95,16 @@ export class TxnPlan {
       if (logged === null && queried !== null) {
         // The range was too large for the log, so it is read now.
         mark("etcd: range read after its transaction");
-        const written = this.operations.slice(0, position).flatMap(writtenRange);
-        const earlier = written.filter((one) => startsBeforeEnd(one, queried) && startsBeforeEnd(queried, one));
-        await spend(position);
-        if (range === null || earlier.length > 0) keys = await readAfter(earlier, queried, { store, result });
-        else past = await readRange(store, { ...range, revision: revisionBefore(result), serializable: false });
+        const earlier = writesTo(queried, this.operations.slice(0, position));
+        const isLast = writesTo(queried, this.operations.slice(position + 1)).length === 0;
+        await spend(this.operations.length);
+        if (range === null || (earlier.length > 0 && !isLast))
+          keys = await readAfter(earlier, queried, { store, result });
+        else {
+          // Any node that has applied the transaction can serve its revision.
+          const revision = isLast ? result.revision : revisionBefore(result);
+          past = await readRange(store, { ...range, revision, serializable: true });
+        }
       }
       budget.spend(keys);
       await spend(1);
@@ -126,13 +135,16 @@ export class TxnPlan {
     return responses;
   }
 
-  private add(operation: RequestOp): void {
+  private add(operation: RequestOp, isAfterWrites: boolean): void {
     const { request_put: put, request_delete_range: remove } = operation;
     const { branch } = this;
     const range = this.queriedRange(operation);
     if (range !== null) {
       const keysOnly = operation.request_range?.count_only === true;
-      writeTxnQuery(branch, written(writeRange, { ...range, limit: pageSize(this.rangeKeysMax), keysOnly }));
+      writeTxnQuery(
+        branch,
+        written(writeRange, { ...range, limit: pageSize(this.keysMaxOf(operation, isAfterWrites)), keysOnly }),
+      );
       this.count++;
     }
     if (put !== null) this.addPut(put);
@@ -140,6 +152,12 @@ export class TxnPlan {
     else if (remove.range_end.length === 0) writeDelete(branch, { key: remove.key, ifRevision: null });
     else writeDeleteRange(branch, rangeOf(remove.key, remove.range_end));
     this.count++;
+  }
+
+  /** The store finds the ends of a long queue faster after the transaction than the log could list the queue. */
+  private keysMaxOf({ request_range: range }: RequestOp, isAfterWrites: boolean): number {
+    const isEndOfQueue = range !== null && creationSelectionOf(range) !== null && isAfterWrites;
+    return isEndOfQueue ? Math.min(queueKeysMax, this.rangeKeysMax) : this.rangeKeysMax;
   }
 
   /** The range that an operation reads within the transaction, before it writes. */
@@ -202,6 +220,11 @@ async function readAfter(
 
 function revisionBefore({ revision, changed }: BranchResult): number {
   return changed > 0 ? revision - 1 : revision;
+}
+
+/** The ranges that `operations` write and that overlap `range`. */
+function writesTo(range: KeyRange, operations: readonly RequestOp[]): readonly KeyRange[] {
+  return operations.flatMap(writtenRange).filter((one) => startsBeforeEnd(one, range) && startsBeforeEnd(range, one));
 }
 
 function startsBeforeEnd({ start }: KeyRange, { end }: KeyRange): boolean {
