@@ -313,10 +313,11 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
   }
 
   private apply(): void {
-    const { appliedIndex } = this.machine;
+    const { appliedIndex, urgentChanges } = this.machine;
     const startedAt = this.now();
     this.applier.run();
     this.metrics.applies.record(this.now() - startedAt);
+    if (this.machine.urgentChanges !== urgentChanges) this.raft.notifyCommit();
     if (this.machine.appliedIndex === appliedIndex) return;
     this.raft.applied(this.machine.appliedIndex);
     const { appliedIndex: last, revision } = this.machine;

@@ -74,6 +74,8 @@ export interface InPlaceRestore {
 export interface MachineHooks {
   /** When {@link tick} has work to do. */
   readonly deadline?: Millis;
+  /** Counts the applied changes that clients of other nodes may be waiting for. A leader announces their commit at once. */
+  readonly urgentChanges?: number;
   /** Called first in every turn of the group. `groupCount` groups share the turn, and thus its time. */
   onTurnStart?(groupCount: number): void;
   /** Called in every turn of the group, before commands are proposed. */

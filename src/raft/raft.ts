@@ -278,6 +278,12 @@ export class Raft {
     else reads.push({ token, index: null });
   }
 
+  /** Lets a leader send its commit index with the next {@link ready}, instead of waiting for an entry to carry it. */
+  notifyCommit(): void {
+    const { role, now } = this.state;
+    if (role.kind === "leader") role.commitNotificationAt = Math.min(role.commitNotificationAt, now);
+  }
+
   /** Starts a leadership transfer to `target`, or to the most caught-up voter if it is null. */
   transferLeader(target: number | null, now: Millis): TransferStart {
     this.wake(now);

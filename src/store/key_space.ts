@@ -46,12 +46,13 @@ export class KeySpace {
   dataBytes = 0;
   /** The part of {@link dataBytes} that is in large values. */
   largeDataBytes = 0;
-  readonly changeCounts = { puts: 0, deletes: 0 };
+  readonly changeCounts = { puts: 0, deletes: 0, leasedDeletes: 0 };
   readonly versions: Versions;
   readonly history: History;
   readonly times = new RevisionTimes();
   /** Invariant: a key is attached to the lease that its newest version names, which exists. */
   readonly leases = new Leases();
+  readonly creationOrders = new CreationOrders(this);
   compactedKeys = new CompactedKeys();
   /** Scratch buffer for the value of the current put. */
   private readonly scratch = new Scratch();

@@ -107,7 +107,7 @@ export interface KeyValueStore {
   /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
   /** The changes of keys since the store was created or loaded. For metrics only: replicas differ in them. */
-  readonly changeCounts: Readonly<Record<"puts" | "deletes", number>>;
+  readonly changeCounts: Readonly<Record<"puts" | "deletes" | "leasedDeletes", number>>;
   /**
    * Serves the concatenated `queries`, appends their responses to `responses`, and reports whether all were served.
    * Changes no state. Throws {@link CorruptError} if the queries are malformed. If values must come from disk, the

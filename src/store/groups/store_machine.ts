@@ -169,6 +169,11 @@ export class StoreMachine implements ReplicatedMachine {
     return this.store.revision;
   }
 
+  /** The deletion of a key with a lease may hand a lock to a waiter on a follower. */
+  get urgentChanges(): number {
+    return this.store.changeCounts.leasedDeletes;
+  }
+
   onTurnStart(groupCount: number): void {
     const { applyKeysMax } = this.limits;
     this.sliceKeys = Math.min(applyKeysMax, Math.max(sliceKeysMin, Math.floor(applyKeysMax / groupCount)));
