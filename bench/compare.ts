@@ -10,7 +10,7 @@ import { Cluster, type ClusterOptions } from "./compare/cluster.ts";
 import { startDongting } from "./compare/dongting.ts";
 import { startFloor } from "./compare/floor.ts";
 import { buildGoLoad } from "./compare/go_load.ts";
-import { libraryColumn, type Measured, report, summary } from "./compare/report.ts";
+import { libraryBeforeColumn, libraryColumn, type Measured, report, summary } from "./compare/report.ts";
 import { type Result, type Row, type Suite, suites } from "./compare/rows.ts";
 import { soak } from "./compare/soak.ts";
 import { headOf } from "./markdown.ts";
@@ -21,7 +21,7 @@ const random = seededRandom(Date.now() >>> 0);
 const rowNames = suites({ scale: 1, delay: 1 }).flatMap((suite) => suite.rows.map(({ name }) => name));
 const comparing = ["etcd", "before", "dongting", "library", "only", "rounds", "seconds", "delay"];
 const options = new Command("bun bench/compare.ts")
-  .option("--etcd <program>", "the etcd executable, 3.5.30 or newer")
+  .option("--etcd <program>", "the etcd executable, 3.5.16 or newer")
   .option("--proa <program>", "the proa executable (default: built from these sources)")
   .option("--before <program>", "another proa executable to compare with")
   .option("--dongting <classes>", "the compiled classes of Dongting, for the rows of puts and gets")
@@ -65,7 +65,7 @@ async function compare(): Promise<void> {
 }
 
 /** The function that starts the cluster of each column. */
-function columnsOf({ rows, delayMs = 0 }: Suite): ReadonlyMap<string, () => Promise<Store>> {
+function columnsOf({ rows, delayMs = 0, hasLocks }: Suite): ReadonlyMap<string, () => Promise<Store>> {
   const { etcd, before, dongting, library } = options;
   const isSecure = delayMs > 0;
   const cluster = (kind: ClusterOptions["kind"], program: string, client: ClusterOptions["client"] = "etcd") => {
@@ -76,6 +76,8 @@ function columnsOf({ rows, delayMs = 0 }: Suite): ReadonlyMap<string, () => Prom
   if (etcd !== undefined) columns.set("etcd", cluster("etcd", etcd));
   if (before !== undefined) columns.set("before", cluster("proa", before));
   if (library) columns.set(libraryColumn, cluster("proa", proa, "library"));
+  if (library && before !== undefined && hasLocks === true)
+    columns.set(libraryBeforeColumn, cluster("proa", before, "library"));
   if (has("put", "first-puts")) columns.set("floor", () => startFloor("Go", delayMs));
   if (has("put", "first-puts") && !isSecure) columns.set("bare Bun", () => startFloor("Bun", delayMs));
   if (dongting !== undefined && has("put", "get-lease") && !isSecure)

@@ -19,17 +19,20 @@ export interface LoadOptions {
 /** The workload `add-users` creates this user, whose password is its name. */
 export const user = "bench";
 
+/** The workloads that only the library has. */
+const libraryWorkloads = ["get-lease", "first-puts", "semaphore"];
+
 export const goProgram = join(import.meta.dirname, "..", "..", "dist", "etcd-load");
 
 /** Requires Debian's golang-go and golang-etcd-server-dev. */
 export function buildGoLoad(): void {
   const env = { ...process.env, GO111MODULE: "off", GOPATH: "/usr/share/gocode", GOFLAGS: "" };
-  const args = ["build", "-o", goProgram, "load.go", "relay.go", "floor.go"];
+  const args = ["build", "-o", goProgram, "load.go", "locks.go", "relay.go", "floor.go"];
   execFileSync("go", args, { cwd: import.meta.dirname, env, stdio: "inherit" });
 }
 
 export async function goLoad(workload: Workload, options: LoadOptions, signal: AbortSignal): Promise<Result> {
-  if (workload[0] === "get-lease" || workload[0] === "first-puts") return {}; // rows of the library
+  if (libraryWorkloads.includes(workload[0])) return {};
   const { endpoints, ca, hasUsers = false, seconds, onStart } = options;
   const flags = [
     `-endpoints=${endpoints.join()}`,

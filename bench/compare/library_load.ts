@@ -9,6 +9,9 @@ const objects = "/registry/pods/";
 const noise = new Uint8Array(randomBytes(4 << 20));
 /** As in load.go. */
 const watchingClients = 8;
+/** As in locks.go. */
+const arrivalMs = 5000;
+const settlingMs = 20;
 
 /** Returns an empty result for a workload that the library has no call for. */
 export async function libraryLoad([name, ...numbers]: Workload, options: LoadOptions): Promise<Result> {
@@ -81,23 +84,34 @@ const workloads: Readonly<Record<string, (run: Run, ...numbers: number[]) => Pro
     run.operations = count;
   },
   async list(run, count, limit) {
-    const bystander = run.connect();
-    await bystander.get("/connected");
-    const puts: Promise<void>[] = [];
-    const put = async (sentAt = performance.now()): Promise<void> => {
-      await bystander.put("/bystander", value());
-      run.slowestPutMs = Math.max(run.slowestPutMs, performance.now() - sentAt);
-    };
-    const timer = setInterval(() => puts.push(put().catch(run.failure.reject)), 20);
-    run.start();
-    try {
+    await run.putMeanwhile(async () => {
+      run.start();
       const items = run.client.scan({ prefix: objects }, limit === 0 ? {} : { limit });
       while ((await items.next()).done !== true) run.operations++;
-    } finally {
-      clearInterval(timer);
-    }
-    await Promise.all(puts);
+    });
     if (run.operations !== count) throw new Error(`Found ${run.operations} of ${count} objects`);
+  },
+  lock: (run, contenders) => contend(run, { contenders, holders: 1 }),
+  semaphore: (run, contenders, holders) => contend(run, { contenders, holders }),
+  async "lock-handover"(run) {
+    const name = randomUUID();
+    let [holder, waiter] = [run.client, run.connect()];
+    let lock = await holder.lock(name);
+    let putMs = 0;
+    run.start();
+    for (const end = performance.now() + run.options.seconds * 1000; performance.now() < end;) {
+      const acquiring = waiter.lock(name);
+      await sleep(settlingMs);
+      const putAt = performance.now();
+      await holder.put("/lone", value());
+      putMs += performance.now() - putAt;
+      await sleep(settlingMs);
+      const releasedAt = performance.now();
+      [lock] = await Promise.all([acquiring.finally(() => run.record(releasedAt)), lock.release()]);
+      [holder, waiter] = [waiter, holder];
+    }
+    run.figures.puts = (run.meanMs * run.operations) / putMs;
+    await lock.release();
   },
   async failover(run, _leader, pid) {
     await run.put("/failover");
@@ -122,7 +136,8 @@ const workloads: Readonly<Record<string, (run: Run, ...numbers: number[]) => Pro
 
 class Run {
   operations = 0;
-  slowestPutMs = 0;
+  /** What only some workloads report. */
+  readonly figures: Pick<Result, "slowestPutMs" | "failures" | "puts"> = {};
   readonly client: Client;
   /** Rejects if a call in the background fails. */
   readonly failure = Promise.withResolvers<never>();
@@ -170,6 +185,20 @@ class Run {
     while (this.operations < count && !this.isClosed) await sleep(2);
   }
 
+  /** Puts every 20 ms on another connection while `work` runs, and records the slowest put. */
+  async putMeanwhile(work: () => Promise<unknown>): Promise<void> {
+    const bystander = this.connect();
+    await bystander.get("/connected");
+    const puts: Promise<void>[] = [];
+    const put = async (sentAt = performance.now()): Promise<void> => {
+      await bystander.put("/bystander", value());
+      this.figures.slowestPutMs = Math.max(this.figures.slowestPutMs ?? 0, performance.now() - sentAt);
+    };
+    const timer = setInterval(() => puts.push(put().catch(this.failure.reject)), 20);
+    await work().finally(() => clearInterval(timer));
+    await Promise.all(puts);
+  }
+
   /** Opens `count` watches and counts their events. */
   async watch(count: number, selectionOf: (i: number) => Parameters<Client["watch"]>[0]): Promise<void> {
     const clients = Array.from({ length: watchingClients }, () => this.connect());
@@ -190,16 +219,19 @@ class Run {
     this.operations = count;
   }
 
+  get meanMs(): number {
+    return this.latencies.reduce((sum, latency) => sum + latency, 0) / this.latencies.length;
+  }
+
   result(): Result {
     const ms = performance.now() - this.startedAt;
     const sorted = Float64Array.from(this.latencies).sort();
     const at = (share: number): number => sorted[Math.floor(sorted.length * share)] ?? NaN;
-    const meanMs = sorted.reduce((sum, latency) => sum + latency, 0) / sorted.length;
     return {
       ms,
       operations: this.operations,
-      slowestPutMs: this.slowestPutMs,
-      meanMs,
+      ...this.figures,
+      meanMs: this.meanMs,
       p50Ms: at(0.5),
       p99Ms: at(0.99),
     };
@@ -216,6 +248,33 @@ class Run {
     this.operations++;
     return now;
   }
+}
+
+/** Lets all contenders arrive at once, and then counts the turns of their lock. A contender whose call fails stops. */
+async function contend(run: Run, { contenders, holders }: Record<"contenders" | "holders", number>): Promise<void> {
+  const name = randomUUID();
+  const clients = Array.from({ length: watchingClients }, () => run.connect());
+  const counts = { turns: 0, held: 0, failures: 0 };
+  const takeTurns = async (client: Client): Promise<never> => {
+    for (;;) {
+      const lock = await client.lock(name, { holders });
+      if (++counts.held > holders) run.failure.reject(new Error(`${counts.held} contenders hold the lock`));
+      counts.turns++;
+      await Promise.resolve();
+      counts.held--;
+      await lock.release();
+    }
+  };
+  await run.putMeanwhile(() => {
+    for (let i = 0; i < contenders; i++)
+      takeTurns(clients[i % clients.length] ?? run.client).catch(() => counts.failures++);
+    return sleep(arrivalMs);
+  });
+  run.start();
+  const before = counts.turns;
+  await sleep(run.options.seconds * 1000);
+  run.operations = counts.turns - before;
+  run.figures.failures = counts.failures;
 }
 
 async function getAll(run: Run, callers: number, consistency: "linearizable" | "lease"): Promise<void> {

@@ -27,6 +27,7 @@ import (
 	"unsafe"
 
 	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/etcdserver/api/v3rpc/rpctypes"
 )
 
 const (
@@ -178,6 +179,10 @@ var workloads = map[string]func(){
 			expectObjects(response.Count)
 		})
 	},
+	"lock":           func() { contend(byService) },
+	"mutex":          func() { contend(byMutex) },
+	"lock-handover":  func() { handOver(byService) },
+	"mutex-handover": func() { handOver(byMutex) },
 	// Kills the leader, given by its position and process id, and starts a put every 5 ms until one succeeds.
 	"failover": func() {
 		survivor := connect(endpoints[(number(0)+1)%len(endpoints)])
@@ -403,10 +408,13 @@ func openLoop(perSecond int, call func(i int, due time.Time)) {
 // putMeanwhile puts every 20 ms on other connections and records the slowest put, until the returned function is called.
 func putMeanwhile() func() {
 	stop := make(chan bool)
+	bystander := greet(connect(endpoints...))
 	go func() {
 		for {
 			sentAt := time.Now()
-			put(1, "/bystander")
+			if _, err := bystander.Put(ctx, "/bystander", value(smallBytes)); err != rpctypes.ErrTimeout {
+				check(err) // a put that times out counts with its time
+			}
 			if ms := millisSince(sentAt); ms > result["slowestPutMs"] {
 				result["slowestPutMs"] = ms
 			}

@@ -11,11 +11,13 @@ export interface Measured {
 type Field = keyof typeof units;
 
 export const libraryColumn = "proa, library";
+export const libraryBeforeColumn = "before, library";
 
 /** Columns with the same kind of client. */
 const comparedColumns = [
   ["proa", "etcd"],
   ["proa", "before"],
+  [libraryColumn, libraryBeforeColumn],
   [libraryColumn, "Dongting"],
   [libraryColumn, "floor"],
 ] as const;
@@ -60,5 +62,5 @@ function titleOf({ figures }: Row): string {
 
 function format(value: number, unit: string): string {
   if (!Number.isFinite(value)) return "–";
-  return `${value < 10 ? value.toPrecision(2) : grouped(Math.round(Number(value.toPrecision(3))))}${unit}`;
+  return `${value < 10 && !Number.isInteger(value) ? value.toPrecision(2) : grouped(Math.round(Number(value.toPrecision(3))))}${unit}`;
 }

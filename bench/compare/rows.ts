@@ -9,6 +9,9 @@
  *     watched                              32 callers put random watched keys, until all events have arrived
  *     leases                               each caller grants a lease and puts a key with it
  *     expiry                               from the end of each TTL until a watcher has seen the key deleted
+ *     lock-N, mutex-N, semaphore-N         N contenders arrive at once; after 5 s their turns are counted. `lock` is the
+ *                                          library's lock or etcd's Lock service, and `mutex` is the recipe of etcd's client
+ *     lock-handover, mutex-handover        from the call that releases a lock until another client holds it
  *     fill, pages, list, count             objects under one prefix; the library always reads in pages
  *     rest, rest-watches, rest-after       one node without requests: new, with idle HTTP watches, and after they have ended
  *     restart                              kill -9 of all nodes, until every node serves reads
@@ -17,7 +20,7 @@
  *     secure-put-users, secure-get-users   the callers share 64 clients, each signed in as another user
  *     far-get-follower and others          one caller of one node, with TLS, users and a long delay
  *
- * A failed call or a wrong number of keys fails the row. Dongting's client is a new JVM in each round, which runs for 2
+ * A failed call or a wrong number of keys fails the row, but the failures of contenders are counted. Dongting's client is a new JVM in each round, which runs for 2
  * s, and needs the modules `client`, `client-ex`, `server` and `dist`.
  */
 import { grouped } from "../markdown.ts";
@@ -39,6 +42,9 @@ export const units = {
   p99Ms: " ms",
   slowestPutMs: " ms",
   roundTrips: "",
+  /** A latency divided by that of a put in the same run. */
+  puts: "",
+  failures: "",
   cpuMicros: " µs",
   threadMicros: " µs",
   ceilingPerSecond: "/s",
@@ -74,6 +80,8 @@ export interface Suite {
   readonly idleSeconds: number;
   /** The one-way delay between the nodes, which then also use TLS and users. */
   readonly delayMs?: number;
+  /** Also runs the library on the nodes of `--before`. On nodes up to 0.6.0, its waiters act as those of that release. */
+  readonly hasLocks?: true;
 }
 
 /** Long enough that the round trips of a call determine its latency. */
@@ -202,6 +210,23 @@ export function suites({ scale, delay }: { readonly scale: number; readonly dela
       idleSeconds: 60,
     },
   ];
+  const crowd = (kind: "lock" | "mutex" | "semaphore", count: number, ...numbers: number[]): Row => {
+    const recipe = { lock: "a lock", mutex: "etcd's `Mutex`", semaphore: `a semaphore of ${numbers[0]}` }[kind];
+    const title = `${grouped(scaled(count))} contenders of ${recipe}`;
+    const arrival = { slowestPutMs: `${title}: another client's slowest put`, failures: `${title}: failures` };
+    const figures = { perSecond: `${title}: turns`, ...(count > 1000 && arrival) };
+    return { name: `${kind}-${count}`, workload: [kind, scaled(count), ...numbers], figures, mode: "new", seconds: 3 };
+  };
+  const handover = (kind: "lock" | "mutex", title: string): Row => {
+    const figures = { meanMs: `${title}: mean`, puts: `${title}: in lone puts` };
+    return { name: `${kind}-handover`, workload: [`${kind}-handover`], figures, mode: "warm", seconds: 4 };
+  };
+  const crowds = [
+    ...[10, 1000, 3000, 10_000].map((count) => crowd("lock", count)),
+    ...[10, 1000, 3000].map((count) => crowd("mutex", count)),
+    ...[100, 1000].map((count) => crowd("semaphore", count, 10)),
+  ];
+  const handovers = [handover("lock", "Handover of a lock"), handover("mutex", "Handover of etcd's `Mutex`")];
   const failover: Row = {
     name: "failover",
     workload: ["failover"],
@@ -214,6 +239,8 @@ export function suites({ scale, delay }: { readonly scale: number; readonly dela
     { rows: main, idleSeconds: 60 },
     { rows: rest, idleSeconds: 60 },
     { rows: large, idleSeconds: 30 },
+    { rows: handovers, idleSeconds: 30, hasLocks: true },
+    { rows: crowds, idleSeconds: 0, hasLocks: true },
     { rows: [failover], idleSeconds: 0 },
   ];
 }
