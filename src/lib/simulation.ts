@@ -26,6 +26,7 @@ export const markNames = [
   "coalescer: batch split",
   "coalescer: policy changed while a batch waited",
   "etcd: condition holds again after a conflict",
+  "etcd: contender waits at the gate",
   "etcd: events queued for a slow client",
   "etcd: lease of a waiter ended",
   "etcd: progress waits for the change feed",

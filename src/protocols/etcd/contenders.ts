@@ -104,9 +104,12 @@ export class Contenders {
 async function contend(call: RpcCall, contender: Contender, liveness: ClientLiveness): Promise<Waiter | null> {
   const { context } = call;
   const { name, value, replaceValue } = contender;
-  const waiter = await enqueue(context, contender);
+  const queue = queueOf(name);
+  const join = async (): Promise<Joined | null> => (liveness.isDisconnected ? null : enqueue(context, contender));
+  const waiter = await context.store.queues.run("write", queue, join);
+  if (waiter === null) return null;
   const { key, revision: token, valueBefore } = waiter;
-  const query = { kind: "turn", ...queueOf(name), key, token, lease: null, holders: 1 } as const;
+  const query = { kind: "turn", ...queue, key, token, lease: null, holders: 1 } as const;
   if (valueBefore !== null) {
     if (Buffer.compare(valueBefore, value) !== 0) await replaceValue?.(waiter);
     // An earlier call may hold the lock with this key, and the failure of this call must not release it.

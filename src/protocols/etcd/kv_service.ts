@@ -39,6 +39,7 @@ import {
   RangeStreamResponse,
 } from "./proto/kv_messages.ts";
 import { countAsResponse, RangeReader, readRange } from "./ranges.ts";
+import { creationSelectionOf } from "./range_selection.ts";
 import { checkRequestSize } from "./request_size.ts";
 import { type Rpc, type RpcCall, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
@@ -72,7 +73,7 @@ export function kvService(): readonly Rpc[] {
     },
   );
   const txn = unary(["/etcdserverpb.KV/Txn", "/v3/kv/txn"], TxnRequest, TxnResponse, async (request, { context }) => {
-    const { revision, ...answer } = await runTxn(context, request);
+    const { revision, ...answer } = await inTurn(context, "write", rangesOf(request), () => runTxn(context, request));
     await afterChange(resolveLeaseIds(context, keyValuesIn(answer.responses)));
     return { ...answer, header: headerOf(context, revision) };
   });
@@ -92,7 +93,7 @@ async function handleRange(received: RangeRequest, call: RpcCall): Promise<Parti
   // Outside of transactions, a negative revision means the current revision.
   const request = { ...received, revision: Math.max(0, received.revision) };
   const source = respondFrom === undefined ? null : await streamRange(context, request);
-  const result = source ?? (await readRange(context.store, request));
+  const result = source ?? (await inTurn(context, "read", [request], () => readRange(context.store, request)));
   if (!request.serializable && reportsLeaderChange(call, context, term)) {
     source?.close();
     throw etcdError("leaderChanged");
@@ -104,6 +105,26 @@ async function handleRange(received: RangeRequest, call: RpcCall): Promise<Parti
   const { revision, ...found } = result;
   await resolveLeaseIds(context, found.kvs);
   return { header: headerOf(context, revision), ...found };
+}
+
+/** Runs a call. If one of its `ranges` asks for the end of a queue, the call waits for its turn at that queue's gate. */
+function inTurn<T>(
+  { store }: EtcdContext,
+  kind: "read" | "write",
+  ranges: readonly (RangeRequest | null)[],
+  call: () => Promise<T>,
+): Promise<T> {
+  const range = ranges.find((one) => one !== null && creationSelectionOf(one) !== null) ?? null;
+  if (range === null) return call();
+  return store.queues.run(kind, rangeOf(range.key, range.range_end), () => {
+    // A client that has given up would not delete the key of its transaction.
+    if (store.memory?.isAbandoned === true) throw new EtcdError(grpcCodes.cancelled, "context canceled");
+    return call();
+  });
+}
+
+function rangesOf({ success }: TxnRequest): readonly (RangeRequest | null)[] {
+  return success.map(({ request_range: range }) => range);
 }
 
 interface PutOutcome {

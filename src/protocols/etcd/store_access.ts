@@ -8,6 +8,7 @@ import { type CallTemplate, Coalescer } from "../../service/coalescer.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { type CommandResult, isResponseSince, readResult } from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
+import { QueueGate } from "./queue_gate.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
 import { pieceSizesOf } from "../../service/limits.ts";
 
@@ -26,10 +27,12 @@ export class SharedAccess {
   /** The newest revision of a write that the port has acknowledged. */
   acknowledgedRevision = 0;
   readonly writes: Coalescer;
+  readonly queues: QueueGate;
   private readonly gets: Partial<Record<Consistency, Coalescer>> = {};
 
   constructor(readonly service: ServiceContext) {
     this.writes = new Coalescer(service, templateOf("write", "linearizable"));
+    this.queues = new QueueGate(service.clock);
   }
 
   getsWith(consistency: Consistency): Coalescer {
@@ -61,6 +64,10 @@ export class StoreAccess {
 
   get acknowledgedRevision(): number {
     return this.shared.acknowledgedRevision;
+  }
+
+  get queues(): QueueGate {
+    return this.shared.queues;
   }
 
   /** The size limit of a response that is assembled in memory. */
