@@ -5,7 +5,7 @@
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import { bool, codec, constant, fields, list, oneOf, orNull, u16, u53, type ValueOf } from "../lib/codec.ts";
+import { bool, codec, constant, fields, list, mapped, oneOf, orNull, u16, u53, type ValueOf } from "../lib/codec.ts";
 import { ProaError } from "../lib/errors.ts";
 import { compareBytes } from "../lib/key_order.ts";
 import { isUnknownToNode } from "../lib/released_texts.ts";
@@ -130,7 +130,13 @@ export interface TurnResponse {
   readonly turn: Turn | null;
 }
 
-const turnResponseBody = fields({ turn: oneOf(["waiting", "held", "lost", null], "a turn that is not known") });
+const turnResponseBody = fields({
+  turn: mapped(
+    oneOf(["waiting", "held", "lost", "unordered"], "a turn that is not known"),
+    (turn): Turn | null => (turn === "unordered" ? null : turn),
+    (turn) => turn ?? "unordered",
+  ),
+});
 
 export function writeTurnResponse(writer: ByteWriter, response: TurnResponse): void {
   writeResponse(writer, response.revision, turnResponseBody, response);
