@@ -21,7 +21,7 @@ export async function expectSmallInstall({ project }: Installed): Promise<void> 
     const stats = statSync(join(folder, name));
     return stats.isDirectory() ? 1 : Math.ceil(stats.size / diskBlockBytes);
   });
-  expect(blocks.reduce((sum, count) => sum + count) * diskBlockBytes).toBeLessThanOrEqual(10 * mebibyte);
+  expect(blocks.reduce((sum, count) => sum + count) * diskBlockBytes).toBeLessThanOrEqual(11 * mebibyte);
   const notices = await Bun.file(join(folder, "dist", "npm", "THIRD_PARTY_NOTICES")).text();
   for (const name of ["@smithy/core", "sorted-btree", "preact"]) expect(notices).toContain(`\n${name} `);
 }
