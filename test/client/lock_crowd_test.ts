@@ -1,0 +1,150 @@
+/** What a long queue costs: requests and reads of the store, counted in virtual time. */
+import { expect, test } from "bun:test";
+import { onQueued } from "../../src/client/leases/lock.ts";
+import { connect } from "../../src/connect.ts";
+import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
+import { until } from "../helpers/until.ts";
+
+const ttlMs = 600_000;
+
+/** The requests that the nodes have answered, and the queries that they have run, while `work` ran and settled. */
+async function costOf({ cluster, world }: Scene, work: () => Promise<unknown>) {
+  const sum = (countOf) => cluster.nodes.reduce((total, node) => total + countOf(node), 0);
+  const requests = () =>
+    sum(({ service }) => service.context.requests.rpcSamples.reduce((n, { value }) => n + value, 0));
+  const reads = () => sum(({ node }) => node.metrics(0).counted.reads);
+  await world.sleep(300); // a new holder begins to watch its key
+  const before = { requests: requests(), reads: reads() };
+  await work();
+  await world.sleep(100);
+  return { requests: requests() - before.requests, reads: reads() - before.reads };
+}
+
+/** Returns the holders and waiters in the order of the queue, once all of them wait. */
+async function crowd({ client, world }: Scene, name: string, count: number, holders = 1) {
+  const locks = Array.from({ length: count }, (_, at) => client.lock(name, { ttlMs, holders, command: `job${at}` }));
+  for (const lock of locks) lock.catch(() => undefined);
+  await until(async () => (await client.range({ prefix: `/proa/lock/${name}/` })).items.length === count);
+  await world.sleep(300);
+  return locks;
+}
+
+for (const holders of [1, 5])
+  test(`joining and handing over cost the same at any length with ${holders} holders`, () =>
+    inVirtualTime(async (scene) => {
+      const costs = [];
+      for (const count of [10, 200]) {
+        const locks = await crowd(scene, `l${count}`, count, holders);
+        const handOver = async () => Promise.all([(await locks[0]).release(), locks[holders]]);
+        const join = async () => void scene.client.lock(`l${count}`, { ttlMs, holders }).catch(() => undefined);
+        costs.push([await costOf(scene, handOver), await costOf(scene, join)]);
+      }
+      expect(costs[1]).toEqual(costs[0]);
+      expect(costs[0][1].requests).toBe(2); // the grant and the put; the poll stays open
+    }));
+
+test("one revision that frees several places wakes as many waiters, and no more", () =>
+  inVirtualTime(async (scene) => {
+    const locks = await crowd(scene, "s", 40, 10);
+    const held = new Set<number>();
+    locks.forEach((lock, at) =>
+      lock.then(
+        () => held.add(at),
+        () => undefined,
+      ),
+    );
+    const first = await Promise.all(locks.slice(2, 9));
+    await scene.client.txn({ then: first.map(({ key }) => ({ delete: key })) });
+    await scene.world.sleep(100);
+    expect([...held].toSorted((a, b) => a - b)).toEqual([...Array(17).keys()]);
+  }));
+
+test("a waiter in the middle of a queue notices at once that its key is gone, and joins the end", () =>
+  inVirtualTime(async (scene) => {
+    const { client, world } = scene;
+    await crowd(scene, "l", 20);
+    const waiters = async () => (await client.locks({ name: "l" }))[0].waiters;
+    const [deleted, , detached] = (await waiters()).slice(5);
+    await client.txn({ then: [{ delete: deleted.key }, { put: detached.key, value: "" }] });
+    await world.sleep(200);
+    const commands = (await waiters()).map(({ command }) => command);
+    expect([commands.length, commands.slice(-2).toSorted()]).toEqual([19, [deleted.command, detached.command]]);
+  }));
+
+test("messages name the holders and count the waiters of a long queue", () =>
+  inVirtualTime(async (scene) => {
+    for (const [holders, others] of [
+      [1, ""],
+      [5, " and 2 more"],
+      [30, " and 27 more"],
+    ] as const) {
+      await crowd(scene, `l${holders}`, 40, holders);
+      const notes = [];
+      const options = { holders, timeoutMs: 500, [onQueued]: (queue) => notes.push(queue) };
+      const { message } = await rejection(scene.client.lock(`l${holders}`, options));
+      const named = new RegExp(`job${Math.min(holders, 3) - 1}\\)${others}$`);
+      expect(notes).toEqual([{ holders: expect.stringMatching(named), waiterCount: 41 - holders }]);
+      expect(message).toEndWith(`still held after 500 ms by ${notes[0].holders}`);
+    }
+    await scene.client.lock("free", { holders: 1, [onQueued]: () => expect.unreachable() });
+  }));
+
+test("an observer follows each leader, and candidates that join or leave do not wake it", () =>
+  inVirtualTime(async (scene) => {
+    const { client, world } = scene;
+    const election = client.election("e");
+    const seen = [];
+    const observe = async () => {
+      for await (const leader of election.observe()) seen.push(leader?.value ?? null);
+    };
+    observe().catch(() => undefined);
+    await until(() => seen.length === 1);
+    const enter = (name: string) => client.put(`/proa/lock/e/${name}`, name);
+    for (const name of ["c", "b", "a", "d"]) await enter(name);
+    await world.sleep(300);
+    const others = () => enter("e").then(() => client.delete("/proa/lock/e/d"));
+    expect((await costOf(scene, others)).requests).toBe(2);
+    await Promise.all(["c", "b", "a", "e"].map((name) => client.delete(`/proa/lock/e/${name}`)));
+    await until(() => seen.length === 6);
+    expect(seen).toEqual([null, "c", "b", "a", "e", null]);
+  }));
+
+test("a waiter gets its turn although no node has memory for its poll", () =>
+  inVirtualTime(async ({ client, cluster, world }) => {
+    const first = await client.lock("l", { ttlMs });
+    const other = connect({ endpoints: cluster.nodes.map(({ endpoint }) => endpoint) });
+    await other.revision();
+    for (const { service } of cluster.nodes) {
+      const { holdings } = service.context.memory;
+      holdings.open("watches", { owner: "", connection: {} }).resize(holdings.limits.sharedBytesMax);
+      for (const size of [2 ** 20, 1])
+        for (let at = 0; holdings.tryHold("watches", { owner: `${size} ${at}`, connection: {} }, size);) at++;
+    }
+    const refusals = () =>
+      cluster.nodes.reduce((sum, { service }) => sum + service.context.memory.holdings.refusals, 0);
+    const second = other.lock("l", { ttlMs });
+    expect(await Promise.race([second, world.sleep(5000).then(() => "waiting")])).toBe("waiting");
+    expect(refusals()).toBeWithin(3, 20);
+    await first.release();
+    expect((await second).token).toBe(first.token + 1);
+    other.close();
+  }));
+
+test("a follower learns of a release without waiting for the next entry", () =>
+  inVirtualTime(async ({ client, follower, world }) => {
+    const lagOf = async (key: string): Promise<number> => {
+      await world.sleep(300);
+      const applied = Promise.withResolvers<number>();
+      const stop = follower.node.onRevision(0, () => applied.resolve(world.timeline.now));
+      const startedAt = world.timeline.now;
+      await client.delete(key);
+      return (await applied.promise.finally(stop)) - startedAt;
+    };
+    const lags = { leased: 0, plain: 0 };
+    for (let round = 0; round < 10; round++) {
+      await Promise.all([client.put("leased", "", { ttlMs }), client.put("plain", "")]);
+      for (const key of ["leased", "plain"]) lags[key] += await lagOf(key);
+    }
+    expect(lags.leased).toBeLessThan(0.8 * lags.plain);
+  }));

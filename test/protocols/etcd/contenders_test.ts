@@ -1,0 +1,144 @@
+/** Long queues of etcd's locks, and what a call of the Lock service leaves behind when it fails. */
+import { expect, test } from "bun:test";
+import { QueueGate } from "../../../src/protocols/etcd/queue_gate.ts";
+import { rejection } from "../../helpers/errors.ts";
+import { until } from "../../helpers/until.ts";
+import { VirtualClock } from "../../helpers/virtual_clock.ts";
+import { bytes, type EtcdClient, onEtcd, text, withEtcdCluster } from "./etcd_cluster.ts";
+import { opDelete, opGet, opPut, put, range, txn } from "./kv_calls.ts";
+import { enableUsers } from "./more_calls.ts";
+
+const first = { sort_target: 2, sort_order: 1, limit: 1 };
+const last = { ...first, sort_order: 2 };
+
+const grant = async (client: EtcdClient, ID: number) => (await client.invoke("Lease/LeaseGrant", { ID, TTL: 600 })).ID;
+const lock = (client: EtcdClient, lease: number) => client.invoke("Lock/Lock", { name: bytes("job"), lease });
+const queued = async (client: EtcdClient) => (await range(client, "job/", "job0")).found;
+
+test("the first and last key by creation are found in a long queue, also within a transaction", () =>
+  onEtcd(async (client) => {
+    const revisions = [];
+    for (let at = 0; at < 40; at++) revisions.push((await put(client, `q/${(at * 7 + 3) % 40}`, `${at}`)).revision);
+    await put(client, "q/3", "again");
+    const find = (request: object) => range(client, "q/", "q0", request);
+    expect(await find(first)).toMatchObject({ found: "q/3=again", count: 40, more: true });
+    expect(await find({ ...last, max_create_revision: revisions[2] })).toMatchObject({ found: "q/17=2", more: true });
+    expect(await find({ ...last, max_create_revision: revisions[0] })).toMatchObject({ count: 40, more: false });
+    expect((await find({ ...first, limit: 2, min_create_revision: revisions[1], keys_only: true })).found).toBe(
+      "q/10= q/17=",
+    );
+    expect((await find({ ...first, min_mod_revision: revisions[1], max_mod_revision: revisions[9] })).found).toBe(
+      "q/10=1",
+    );
+
+    const [oldest, newest] = [opGet("q/", "q0", first), opGet("q/", "q0", last)];
+    expect(await txn(client, { then: [opPut("q/new", "n"), oldest, newest] })).toBe(
+      "then, put, [q/3=again]/41, [q/new=n]/41",
+    );
+    expect(await txn(client, { then: [oldest, opDelete("q/3"), oldest] })).toBe(
+      "then, [q/3=again]/41, deleted 1, [q/10=1]/40",
+    );
+    expect(await find({ ...first, revision: revisions[5] })).toMatchObject({ found: "q/3=0", count: 6 });
+  }));
+
+test("each transaction of a crowd on a follower sees the queue of its own revision", () =>
+  withEtcdCluster(async (client) => {
+    const join = (at: number) => txn(client, { then: [opPut(`q/${at}`, ""), opGet("q/", "q0", last)] });
+    const answers = await Promise.all(Array.from({ length: 60 }, (_, at) => join(at)));
+    expect(answers.map((answer) => answer.replace(/\/\d+$/, ""))).toEqual(
+      answers.map((_, at) => `then, put, [q/${at}=]`),
+    );
+    expect(new Set(answers.map((answer) => answer.split("/").at(-1))).size).toBe(60);
+  }));
+
+test("a waiter that its node has no room for leaves the queue, but a repeated call of the holder keeps the lock", () =>
+  withEtcdCluster(async (client, { follower }) => {
+    await lock(client, await grant(client, 1));
+    follower.service.context.limits.watchersMax = 0;
+    expect((await rejection(lock(client, await grant(client, 2)))).message).toContain("too many requests");
+    expect(text((await lock(client, 1)).key)).toBe("job/1");
+    expect(await queued(client)).toBe("job/1=");
+  }));
+
+test("a waiter that loses its permission leaves the queue", () =>
+  withEtcdCluster(async (client) => {
+    const signIn = await enableUsers(client);
+    const [root, app] = [await signIn(client, "root"), await signIn(client)];
+    await lock(root, await grant(root, 1));
+    const waiting = rejection(lock(app, await grant(app, 2)));
+    await until(async () => (await queued(root)) === "job/1= job/2=");
+    await root.invoke("Auth/UserRevokeRole", { name: "app", role: "app" });
+    expect((await waiting).message).toContain("permission denied");
+    expect(await queued(root)).toBe("job/1=");
+  }));
+
+test("the waiters of a node that stops leave the queue", () =>
+  withEtcdCluster(async (client, { clients, leader, follower, world }) => {
+    const other = clients[leader.id - 1];
+    await lock(client, await grant(client, 1));
+    const waiting = rejection(lock(client, await grant(client, 2)));
+    await until(async () => (await queued(other)) === "job/1= job/2=");
+    world.disableRestart(follower);
+    await world.wholeNodeOf(follower).stop();
+    await waiting;
+    expect(await queued(other)).toBe("job/1=");
+  }));
+
+for (const isCancelled of [false, true])
+  test(`a call whose leader dies after it stored the key ${isCancelled ? "leaves if it is cancelled" : "keeps its place"}`, () =>
+    withEtcdCluster(async (client, { cluster, leader, follower, world, newSession }) => {
+      await lock(client, await grant(client, 1));
+      const lease = await grant(client, 2);
+      const { last_index: before } = follower.node.status(0);
+      const responses = [];
+      const call = newSession().open(follower, "Lock/Lock", Infinity, {
+        onMessage: ({ key }) => responses.push(text(key)),
+        onEnd: (status) => responses.push(status.code),
+      });
+      call.send({ name: bytes("job"), lease });
+      while (cluster.nodes.some(({ node }) => node.status(0).last_index === before)) await world.sleep(0.1);
+      cluster.kill(leader.id);
+      if (isCancelled) call.cancel();
+      await world.sleep(5000);
+      expect(await queued(client)).toBe(isCancelled ? "job/1=" : "job/1= job/2=");
+      await client.invoke("Lock/Unlock", { key: bytes("job/1") });
+      await world.sleep(100);
+      expect(responses).toEqual(isCancelled ? [] : ["job/2", 0]);
+    }));
+
+test("a waiter outlasts an idle poll, and fails once its node is cut off", () =>
+  withEtcdCluster(async (client, { cluster, follower, world }) => {
+    await lock(client, await grant(client, 1));
+    const waiting = rejection(lock(client, await grant(client, 2)));
+    expect(await Promise.race([waiting, world.sleep(70_000).then(() => "waiting")])).toBe("waiting");
+    await cluster.isolate(follower.id);
+    expect((await waiting).message).toMatch(/no leader|timed out/);
+  }));
+
+test("the gate admits a crowd in groups and in order, does not hold other queues, and opens when nothing ends", async () => {
+  const clock = new VirtualClock();
+  const gate = new QueueGate(clock);
+  const running = new Map<string, () => void>();
+  const enter = (queue: string, at: number) =>
+    gate.run(
+      "write",
+      { start: bytes(queue), end: null },
+      () => new Promise((end) => running.set(`${queue}${at}`, end)),
+    );
+  const calls = Array.from({ length: 40 }, (_, at) => enter("a", at));
+  void enter("b", 0);
+  expect([running.size, running.has("b0")]).toEqual([17, true]);
+  clock.advance(900);
+  running.get("a3")();
+  await calls[3];
+  clock.advance(900);
+  await until(() => running.has("a16"));
+  expect(running.size).toBe(18);
+  clock.advance(100);
+  await until(() => running.size === 41);
+  for (const end of running.values()) end();
+  await Promise.all(calls);
+  running.clear();
+  for (let at = 0; at < 40; at++) void enter("a", at);
+  expect(running.size).toBe(16);
+});
