@@ -20,8 +20,10 @@ export function releasedReason(message: string): (typeof reasonsOfMessages)[numb
   return reasonsOfMessages.find(([text]) => text.test(message))?.[1];
 }
 
-/** Compatibility (0.4.0): whether a node has rejected a query or a parameter that it does not know. */
+/** Compatibility (0.6.0): whether a node has rejected a query or a parameter that it does not know. */
 export function isUnknownToNode({ message }: Error): boolean {
+  // Compatibility (0.1.0): nodes use other words.
+  if (/^Cannot read query \d+ of the request: kind \d+, which is not known$/.test(message)) return true;
   return /^Cannot read (?:query \d+ of the request: unknown kind|the request: unknown query parameter) /.test(message);
 }
 

@@ -5,7 +5,13 @@ import { connect } from "../../src/connect.ts";
 import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { freePorts } from "../helpers/free_port.ts";
-import { obstacleToReleasedBuilds, release060, releasedBinary, releasedSources } from "../helpers/released_build.ts";
+import {
+  obstacleToReleasedBuilds,
+  release060,
+  releasedBinary,
+  releasedCommits,
+  releasedSources,
+} from "../helpers/released_build.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { bytes, EtcdClient, text } from "../protocols/etcd/etcd_cluster.ts";
@@ -13,10 +19,39 @@ import { range } from "../protocols/etcd/kv_calls.ts";
 
 const obstacle = obstacleToReleasedBuilds();
 
+/** Clients of this build and of 0.6.0 take turns in one semaphore. */
+async function takeTurns(endpoints: readonly string[], name: string): Promise<void> {
+  const old = await import(join(releasedSources(release060), "src", "connect.ts"));
+  using own = connect({ endpoints });
+  using released = old.connect({ endpoints });
+  const election = own.election(name);
+  const leaders = election.observe();
+  expect((await leaders.next()).value).toBeNull();
+  const locks = [];
+  const held = [];
+  for (const [at, client] of [own, released, own, own, released, own].entries()) {
+    locks.push(client.lock(name, { holders: 2, value: `${at}` }).then((lock) => held.push(at) && lock));
+    await until(async () => (await own.range({ prefix: `/proa/lock/${name}/` })).items.length > at);
+  }
+  const { message } = await rejection(own.lock(name, { holders: 2, timeoutMs: 300 }));
+  expect(message).toMatch(/by "0" \(lease \d+\), "1" \(lease \d+\)$/);
+  for (const [at, lock] of locks.entries()) {
+    await Promise.all(locks.slice(0, at + 2));
+    expect(held.toSorted()).toEqual([0, 1, 2, 3, 4, 5].slice(0, at + 2));
+    expect([(await leaders.next()).value.value, (await election.leader()).value]).toEqual([`${at}`, `${at}`]);
+    await (await lock).release();
+  }
+  await leaders.return();
+}
+
+test.skipIf(obstacle !== null)(`clients take turns on a node of 0.1.0${leftOut(obstacle)}`, async () => {
+  const cluster = await ProcessCluster.start(1, [], { programs: { 1: [releasedBinary(releasedCommits[0])] } });
+  await withLogs(cluster, () => takeTurns([cluster.endpoint(1)], "job")).finally(() => cluster.stop());
+});
+
 test.skipIf(obstacle !== null)(
   `old and new clients share a queue on old and new nodes, and a new node serves the locks of an old host${leftOut(obstacle)}`,
   async () => {
-    const old = await import(join(releasedSources(release060), "src", "connect.ts"));
     const [etcdPort] = await freePorts(1);
     const cluster = await ProcessCluster.start(2, [], {
       programs: { 2: [releasedBinary(release060)] },
@@ -24,33 +59,10 @@ test.skipIf(obstacle !== null)(
     });
     const endpoints = cluster.ids.map((id) => cluster.endpoint(id));
 
-    const takeTurns = async (name: string): Promise<void> => {
-      using own = connect({ endpoints });
-      using released = old.connect({ endpoints });
-      const election = own.election(name);
-      const leaders = election.observe();
-      expect((await leaders.next()).value).toBeNull();
-      const locks = [];
-      const held = [];
-      for (const [at, client] of [own, released, own, own, released, own].entries()) {
-        locks.push(client.lock(name, { holders: 2, value: `${at}` }).then((lock) => held.push(at) && lock));
-        await until(async () => (await own.range({ prefix: `/proa/lock/${name}/` })).items.length > at);
-      }
-      const { message } = await rejection(own.lock(name, { holders: 2, timeoutMs: 300 }));
-      expect(message).toMatch(/by "0" \(lease \d+\), "1" \(lease \d+\)$/);
-      for (const [at, lock] of locks.entries()) {
-        await Promise.all(locks.slice(0, at + 2));
-        expect(held.toSorted()).toEqual([0, 1, 2, 3, 4, 5].slice(0, at + 2));
-        expect([(await leaders.next()).value.value, (await election.leader()).value]).toEqual([`${at}`, `${at}`]);
-        await (await lock).release();
-      }
-      await leaders.return();
-    };
-
     await withLogs(cluster, async () => {
       for (const id of cluster.ids) {
         await cluster.ok("leader", "transfer", "--to", String(id));
-        await takeTurns(`on-${id}`);
+        await takeTurns(endpoints, `on-${id}`);
       }
 
       using admin = connect({ endpoints });
