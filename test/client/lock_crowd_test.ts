@@ -63,7 +63,7 @@ test("one revision that frees several places wakes as many waiters, and no more"
 test("a waiter in the middle of a queue notices at once that its key is gone, and joins the end", () =>
   inVirtualTime(async (scene) => {
     const { client, world } = scene;
-    await crowd(scene, "l", 20);
+    void (await crowd(scene, "l", 20));
     const waiters = async () => (await client.locks({ name: "l" }))[0].waiters;
     const [deleted, , detached] = (await waiters()).slice(5);
     await client.txn({ then: [{ delete: deleted.key }, { put: detached.key, value: "" }] });
@@ -79,7 +79,7 @@ test("messages name the holders and count the waiters of a long queue", () =>
       [5, " and 2 more"],
       [30, " and 27 more"],
     ] as const) {
-      await crowd(scene, `l${holders}`, 40, holders);
+      void (await crowd(scene, `l${holders}`, 40, holders));
       const notes = [];
       const options = { holders, timeoutMs: 500, [onQueued]: (queue) => notes.push(queue) };
       const { message } = await rejection(scene.client.lock(`l${holders}`, options));
