@@ -1,4 +1,5 @@
 /** Computes the expected responses to queries from the complete list of changes. */
+import type { Turn } from "../../wire/mod.ts";
 import type {
   RangeHistoryQuery,
   WatchQuery,
@@ -6,6 +7,8 @@ import type {
   ReadResponse,
   KeyChange,
   LastWrite,
+  CreatedQuery,
+  TurnQuery,
 } from "../workload/queries.ts";
 import type { FoundKey } from "../workload/versions.ts";
 import { type KeySpan, spanOf, isIn } from "../workload/operations.ts";
@@ -32,6 +35,8 @@ export function expectedResponse(
 ): ReadResponse {
   const { revision, compactedRevision } = view;
   if (query.kind === "changes") return expectedChanges(view, query, isRetained);
+  if (query.kind === "created") return unreadable(view, query.revision ?? revision) ?? expectedCreated(view, query);
+  if (query.kind === "turn") return { revision, turn: expectedTurn(view, query) };
   if (query.kind === "history") {
     const wanted = versionsOf(view, query.key, query.below ?? Infinity);
     const changes = wanted.slice(0, query.limit ?? Infinity).map((change) => reported(change, false));
@@ -42,6 +47,29 @@ export function expectedResponse(
     return unreadable(view, at) ?? { lastWrite: lastWriteOf(view, query.key, at) };
   }
   return unreadable(view, query.revision) ?? { revision, found: view.find(spanOf(query), query.revision ?? revision) };
+}
+
+function expectedCreated(view: HistoricalView, query: CreatedQuery): ReadResponse {
+  const { createdMin, createdMax, order, limit, keysOnly } = query;
+  const all = view.find(query, query.revision ?? view.revision);
+  const sign = order === "oldest" ? 1 : -1;
+  // The sort is stable, so the keys of one revision stay in key order.
+  const selected = all
+    .filter(({ version }) => version.createRevision >= createdMin && version.createRevision <= createdMax)
+    .sort((a, b) => sign * (a.version.createRevision - b.version.createRevision));
+  const found = selected
+    .slice(0, limit)
+    .map(({ key, version }) => ({ key, version: keysOnly ? { ...version, value: 0, length: 0 } : version }));
+  return { revision: view.revision, count: all.length, matches: selected.length, found };
+}
+
+function expectedTurn(view: HistoricalView, query: TurnQuery): Turn {
+  const { token, lease, holders } = query;
+  if (token > view.revision) return "waiting";
+  const queue = view.find(query, view.revision);
+  const own = queue.find(({ key }) => key === query.key)?.version;
+  if (own?.createRevision !== token || own.lease !== (lease ?? own.lease)) return "lost";
+  return queue.filter(({ version }) => version.createRevision < token).length < holders ? "held" : "waiting";
 }
 
 /** The error of a read at the revision `requested`, if any. */

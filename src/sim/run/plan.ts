@@ -175,6 +175,8 @@ export interface Plan {
   readonly leasedPutShare: number;
   /** The number of clients that send historical queries. */
   readonly historyReaders: number;
+  /** Whether a client reads ranges in the order of creation. */
+  readonly hasQueueReader: boolean;
 }
 
 /** A plan in one line. */

@@ -40,6 +40,7 @@ export function drawPlan(seed: number, overrides: PlanOverrides, names: readonly
     transactionShare: pick(streamOf(seed, "transactions"), [0, 0, 0.2, 0.5]),
     leasedPutShare: pick(streamOf(seed, "leases of keys"), [0, 0, 0.2, 0.6]),
     historyReaders: pick(streamOf(seed, "historians"), [0, 0, 1, 2]),
+    hasQueueReader: happens(streamOf(seed, "queue reader"), 0.6),
   };
   const faults = drawFaults(seed, names, overrides.faults ?? (isLate ? lateFaults : null));
   return {

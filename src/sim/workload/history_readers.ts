@@ -1,25 +1,29 @@
 /**
  * Clients that send historical queries to any node: keys at old revisions, the versions of a key, and every change, as
- * a watch does. They also cause the history to be compacted while they read.
+ * a watch does. A queue reader asks for keys in the order of their creation. All of them also cause the history to be
+ * compacted while they read.
  */
 import type { Random } from "../../lib/random.ts";
 import { expiryAuthor, featureLevels, noAuthor } from "../../wire/mod.ts";
 import { happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
-import type { WatchQuery, ReadQuery } from "./queries.ts";
+import type { CreatedQuery, ReadQuery, TurnQuery, WatchQuery } from "./queries.ts";
+import type { KeySpan } from "./operations.ts";
 import { startWallClocks } from "./wall_clocks.ts";
 import { drawRange } from "./request_generator.ts";
 import { authorOfClient, Requester } from "./requests.ts";
 
-/** The first client number of history readers, above those of all other clients. */
+/** The first client number of history readers. The queue reader precedes them, above all other clients. */
 const firstNumber = 101;
 
 /** Starts the history readers of a run. They run until `isOver`. */
 export function startHistoryReaders(cluster: Cluster, isOver: () => boolean): void {
   if (cluster.plan.historyReaders > 0) startWallClocks(cluster, isOver);
   for (let number = firstNumber; number < firstNumber + cluster.plan.historyReaders; number++)
-    new HistoryReader(number, cluster, isOver).pause();
+    new HistoryReader(number, cluster, isOver, "history").pause();
+  // Its responses have no pages, so it also runs with small pages. Only then does a node cache the order of a few keys.
+  if (cluster.plan.hasQueueReader) new HistoryReader(firstNumber - 1, cluster, isOver, "queues").pause();
 }
 
 class HistoryReader {
@@ -34,6 +38,7 @@ class HistoryReader {
     number: number,
     private readonly cluster: Cluster,
     private readonly isOver: () => boolean,
+    private readonly subject: "history" | "queues",
   ) {
     const random = streamOf(cluster.plan.seed, `historian ${number}`);
     this.random = random;
@@ -49,16 +54,20 @@ class HistoryReader {
 
   /** Waits for a random time, then sends the next request. */
   pause(): void {
-    this.cluster.timeline.after(waitMs(this.random, 4 * this.cluster.plan.pauseMs), () => {
+    const { timeline, plan } = this.cluster;
+    timeline.after(waitMs(this.random, (this.subject === "history" ? 4 : 1) * plan.pauseMs), () => {
       if (!this.isOver()) this.sendNext();
     });
   }
 
   private sendNext(): void {
     const { random, cluster } = this;
-    if (!cluster.isQuiet && happens(random, 0.08)) this.set();
-    else if (happens(random, 0.5)) this.resumeWatch();
-    else this.sendQuery(this.drawQuery(), happens(random, 0.5) ? "stale" : "linearizable");
+    if (!cluster.isQuiet && happens(random, this.subject === "history" ? 0.08 : 0.03)) this.set();
+    else if (this.subject === "history" && happens(random, 0.5)) this.resumeWatch();
+    else {
+      const query = this.subject === "history" ? this.drawQuery() : this.drawQueueQuery();
+      this.sendQuery(query, happens(random, 0.5) ? "stale" : "linearizable");
+    }
   }
 
   /** Resumes from the current position. Only a response advances the position, and a late response is ignored. */
@@ -126,6 +135,45 @@ class HistoryReader {
       case "changes": // in the middle of a revision
         return { ...this.watch, from: { revision: this.drawRevision(), skip: random.integer(0, 2) } };
     }
+  }
+
+  /** Most queries repeat one range, so that a node updates its cached order. */
+  private drawQueueQuery(): CreatedQuery | TurnQuery {
+    const { random, cluster } = this;
+    const { start, end } = happens(random, 0.8) ? { start: "a", end: "z" } : drawRange(random, cluster.plan);
+    if (happens(random, 0.3)) return this.drawTurn({ start, end });
+    return {
+      kind: "created",
+      start,
+      end,
+      revision: happens(random, 0.5) ? null : this.drawRevision(),
+      order: pick(random, ["oldest", "newest"] as const),
+      createdMin: happens(random, 0.7) ? 0 : this.drawCreation(),
+      createdMax: happens(random, 0.6) ? Number.MAX_SAFE_INTEGER : this.drawCreation(),
+      limit: pick(random, [1, 2, 3, 10]),
+      keysOnly: happens(random, 0.3),
+    };
+  }
+
+  private drawTurn(span: KeySpan): TurnQuery {
+    const { random, cluster } = this;
+    const queue = cluster.groups.of(0).reference.store.find(span);
+    const own = queue.length > 0 ? pick(random, queue) : null;
+    return {
+      kind: "turn",
+      ...span,
+      key: own?.key ?? span.start,
+      token: own !== null && happens(random, 0.85) ? own.version.createRevision : this.drawRevision(),
+      lease: pick(random, [null, null, own?.version.lease || null, random.integer(1, 3)]),
+      holders: pick(random, [1, 1, 2, 3]),
+    };
+  }
+
+  /** A revision at or next to the creation of a live key. */
+  private drawCreation(): number {
+    const { random, cluster } = this;
+    const version = cluster.groups.of(0).reference.store.keys.get(pick(random, cluster.plan.keys));
+    return (version?.createRevision ?? this.drawRevision()) + random.integer(-1, 1);
   }
 
   /** Any past revision, with a bias to recent ones, and sometimes a future revision. */

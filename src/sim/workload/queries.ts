@@ -1,4 +1,4 @@
-/** Queries and their encoding: keys now or at old revisions, the versions of a key, and the changes that feed a watch. */
+/** Queries and their encoding: keys now or at old revisions, queues, the versions of a key, and the changes for a watch. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
@@ -12,7 +12,15 @@ export type ReadQuery =
   | { readonly kind: "history"; readonly key: string; readonly below: number | null; readonly limit: number | null }
   | { readonly kind: "lastWrite"; readonly key: string; readonly revision: number | null }
   | RangeHistoryQuery
-  | WatchQuery;
+  | WatchQuery
+  | CreatedQuery
+  | TurnQuery;
+
+/** The oldest or newest keys of a range. */
+export type CreatedQuery = KeySpan & Omit<wire.CreatedQuery, keyof KeySpan>;
+
+/** Whether a key is among the oldest keys of a range. */
+export type TurnQuery = KeySpan & Omit<wire.TurnQuery, keyof KeySpan | "key"> & { readonly key: string };
 
 /** The changes of a range between two revisions, both exclusive. An empty author selects all. */
 export interface RangeHistoryQuery extends KeySpan {
@@ -54,6 +62,10 @@ export interface ReadResponse {
   readonly lastWrite?: LastWrite;
   readonly error?: string;
   readonly found?: readonly FoundKey[];
+  /** The number of keys in the range, and of those within the bounds of the create revision. */
+  readonly count?: number;
+  readonly matches?: number;
+  readonly turn?: wire.Turn | null;
   readonly changes?: readonly KeyChange[];
   readonly compactedRevision?: number;
   readonly more?: boolean;
@@ -69,6 +81,9 @@ const noFilter = { after: 0, afterSecond: 0, author: wire.noAuthor };
 export function encodeQuery(query: ReadQuery): Uint8Array {
   if (query.kind === "changes")
     wire.writeChanges(writer, { ...query, ...rangeBytes(query), authors: true, annotations: true });
+  else if (query.kind === "created") wire.writeCreatedQuery(writer, { ...query, ...rangeBytes(query) });
+  else if (query.kind === "turn")
+    wire.writeTurnQuery(writer, { ...query, ...rangeBytes(query), key: wire.keyBytes(query.key) });
   else if (query.kind === "lastWrite") wire.writeLastWriteQuery(writer, { ...query, key: wire.keyBytes(query.key) });
   else if (query.kind === "history")
     wire.writeAuthoredHistory(writer, { ...query, filter: noFilter, key: wire.keyBytes(query.key) });
@@ -113,10 +128,17 @@ function decodeResult(query: ReadQuery, response: Uint8Array): ReadResponse {
     }
     case "range": {
       const { revision, items } = wire.readRangeResponse(reader);
-      return {
-        revision,
-        found: items.map(({ key, state }) => ({ key: wire.keyText(key), version: versionOf(state) })),
-      };
+      return { revision, found: items.map(foundKeyOf) };
+    }
+    case "created": {
+      const created = wire.readCreatedResponse(reader);
+      if (created === null) return { error: "unordered" };
+      const { items, ...counts } = created;
+      return { ...counts, found: items.map(foundKeyOf) };
+    }
+    case "turn": {
+      const { revision, turn } = wire.readTurnResponse(reader);
+      return { revision, turn };
     }
     case "history": {
       const { versions, authors, annotations, ...page } = wire.readAuthoredHistoryResponse(reader);
@@ -139,6 +161,10 @@ function decodeResult(query: ReadQuery, response: Uint8Array): ReadResponse {
       return { revision, next, changes: changes.map(changeOf) };
     }
   }
+}
+
+function foundKeyOf({ key, state }: wire.RangeItem): FoundKey {
+  return { key: wire.keyText(key), version: versionOf(state) };
 }
 
 function changeOf({ key, state, previous, author = wire.noAuthor, annotation = null }: wire.Change): KeyChange {
