@@ -15,6 +15,7 @@ import { happens, shuffled } from "../../run/random_draws.ts";
 import { parseJson } from "../../../lib/json.ts";
 import { serverOf } from "../../world/incarnation.ts";
 import { parseServerError } from "../../../client/http/server_error.ts";
+import { withoutQueueQueries } from "../world/unknown_queries.ts";
 import { simDigest } from "../world/platform.ts";
 import { jsonOfMessage, messageOfJson } from "../../../protocols/etcd/proto/json.ts";
 import type { Rpc } from "../../../protocols/etcd/rpc.ts";
@@ -46,6 +47,8 @@ export interface SessionOptions {
   readonly repeatUnknown?: boolean;
   /** Whether generated HTTP requests go through the client of the commands. */
   readonly triesAllNodes?: boolean;
+  /** Whether nodes reject the library's queries for queues, so that it waits for a lock as release 0.6.0 does. */
+  readonly lacksQueueQueries?: boolean;
 }
 
 /** An apply that has changed keys. Its undo uses the credentials and the cluster of the apply. */
@@ -86,7 +89,11 @@ export class Session {
     const { credentials, space, endpoints } = this;
     const { timeoutMs, repeatUnknown = true } = this.options;
     const options = { endpoints, space, timeoutMs, repeatUnknown, ...(credentials && { credentials }) };
-    return (this.client ??= new Client({ ...options, onLevelRaised: () => undefined }, this.machine.platform));
+    const { platform } = this.machine;
+    return (this.client ??= new Client(
+      { ...options, onLevelRaised: () => undefined },
+      this.options.lacksQueueQueries === true ? withoutQueueQueries(platform) : platform,
+    ));
   }
 
   /** The model of the session's space. A restore replaces it. */

@@ -55,8 +55,8 @@ export class Stage {
   }
 
   /** A session whose next call needs no handshake. */
-  async connect(): Promise<Session> {
-    const session = this.newSession();
+  async connect(options: Partial<SessionOptions> = {}): Promise<Session> {
+    const session = this.newSession(options);
     await session.library.revision();
     return session;
   }
