@@ -6,6 +6,8 @@ import {
   RangeRequest,
   type RangeResponse,
   type RequestOp,
+  sortOrders,
+  sortTargets,
   type TxnRequest,
 } from "../../../protocols/etcd/proto/kv_messages.ts";
 import type { Id } from "../../../protocols/etcd/proto/schema.ts";
@@ -42,10 +44,7 @@ const noOperation: RequestOp = {
 };
 
 export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
-  "KV/Range"(draw) {
-    const request = drawRange(draw);
-    return { ...etcdCall(draw, "KV/Range", request), ...expectRange(request) };
-  },
+  "KV/Range": (draw) => rangeCall(draw, drawRange(draw)),
   "KV/RangeStream"(draw) {
     const filters = { min_mod_revision: 0, max_mod_revision: 0, min_create_revision: 0, max_create_revision: 0 };
     const request = { ...drawRange(draw), ...filters, sort_order: 0, sort_target: 0 };
@@ -114,6 +113,11 @@ export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
   }),
 };
 
+const rangeCall = (draw: Draws, request: RangeRequest): Call => ({
+  ...etcdCall(draw, "KV/Range", request),
+  ...expectRange(request),
+});
+
 const txnCall = (draw: Draws, request: TxnRequest): Call => ({
   ...etcdCall(draw, "KV/Txn", request),
   ...expectOperation({ ...noOperation, request_txn: request }),
@@ -129,10 +133,7 @@ const plainRange = (draw: Draws, keys: Keys): RangeRequest =>
 
 /** Calls without options, on the keys that an episode names. */
 export const plainEtcdCalls = {
-  range(draw: Draws, keys: Keys): Call {
-    const request = plainRange(draw, keys);
-    return { ...etcdCall(draw, "KV/Range", request), ...expectRange(request) };
-  },
+  range: (draw: Draws, keys: Keys): Call => rangeCall(draw, plainRange(draw, keys)),
   delete(draw: Draws, key: string): Call {
     const request = drawMessage(draw.withoutOptions(), DeleteRangeRequest, etcdRangeOf({ key }));
     return {
@@ -153,7 +154,29 @@ export const plainEtcdCalls = {
       success: [plainPut(draw, key), { ...noOperation, request_range: plainRange(draw, keys) }],
       failure: [],
     }),
+  /** The transaction of etcd's `Mutex`: creates the key or reads it, and reads the oldest key of the queue. */
+  joinQueue(draw: Draws, key: string, lease: number, queue: Keys): Call {
+    const put = drawMessage(draw.withoutOptions(), PutRequest, { key: keyBytes(key), lease });
+    const first = { ...noOperation, request_range: { ...plainRange(draw, queue), ...byCreation("ASCEND"), limit: 1 } };
+    return txnCall(draw, {
+      compare: [compareOf(draw, { key, target: "create_revision", relation: "=", operand: 0 })],
+      success: [{ ...noOperation, request_put: put }, first],
+      failure: [{ ...noOperation, request_range: plainRange(draw, { key }) }, first],
+    });
+  },
+  /** The newest key that was created before `revision`. */
+  predecessor: (draw: Draws, queue: Keys, revision: number): Call =>
+    rangeCall(draw, {
+      ...plainRange(draw, queue),
+      ...byCreation("DESCEND"),
+      limit: 1,
+      max_create_revision: revision - 1,
+    }),
 };
+
+function byCreation(order: "ASCEND" | "DESCEND"): Pick<RangeRequest, "sort_order" | "sort_target"> {
+  return { sort_order: sortOrders.indexOf(order), sort_target: sortTargets.indexOf("CREATE") };
+}
 
 function joinParts(parts: readonly { readonly range_response: RangeResponse }[]): object {
   return { ...parts.at(-1)?.range_response, kvs: parts.flatMap((part) => part.range_response.kvs) };
@@ -192,6 +215,11 @@ export function renewLeases(draw: Draws, ids: readonly number[]): readonly Call[
 }
 
 function drawRange(draw: Draws): RangeRequest {
+  if (draw.chance(0.2)) {
+    // The store has a query of its own for the oldest or newest keys.
+    const selection = { ...byCreation(draw.of(["ASCEND", "DESCEND"])), limit: draw.random.integer(1, 3) };
+    return drawMessage(draw, RangeRequest, { ...etcdRangeOf(draw.range()), ...selection });
+  }
   const keys = etcdRangeOf(draw.chance(0.4) ? { key: draw.key() } : draw.range());
   const order = draw.chance(0.2) && { sort_order: draw.random.integer(0, 2), sort_target: draw.random.integer(0, 4) };
   return drawMessage(draw, RangeRequest, { ...keys, ...order, limit: draw.limit() ?? 0 });

@@ -18,6 +18,7 @@ import { contestLeases } from "./contested_leases.ts";
 import { deployAmongHotfixes } from "./hotfixes.ts";
 import { compactDuringRanges, deleteDuringSwap, reuseRequestId } from "./interrupted_calls.ts";
 import { fallBehind } from "./lagging_followers.ts";
+import { waitInLongQueue } from "./long_queue.ts";
 import { raceForLock, raceForPeriod, raceToApply, raceWithLeases } from "./races.ts";
 import { revokeDuringBatch } from "./revocation.ts";
 import { Stage } from "./stage.ts";
@@ -56,6 +57,7 @@ export function drawEpisodes(cluster: WholeCluster, counter: Counter): readonly 
     ["revoked waiter", 6, async (stage) => revokeWaiter(new Draws(await stage.signIn()))],
     ["apply race", 4, raceToApply],
     ["hotfixes", 2, deployAmongHotfixes],
+    ["long queue", 5, waitInLongQueue],
   ];
   return episodes
     .filter(([, every], at) => (seed + at) % every === 0)
