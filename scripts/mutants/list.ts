@@ -18,6 +18,7 @@ import type { Mutant } from "./mutant.ts";
 import { offlineMutants } from "./offline.ts";
 import { operatorMutants } from "./operator.ts";
 import { periodMutants } from "./periods.ts";
+import { queueMutants } from "./queues.ts";
 import { readMutants } from "./reads.ts";
 import { regressionMutants } from "./regressions.ts";
 import { repairMutants } from "./repair.ts";
@@ -66,6 +67,7 @@ export const mutants: readonly Mutant[] = [
   ...regressionMutants,
   ...wholeNodeMutants,
   ...clientMutants,
+  ...queueMutants,
   ...routingMutants,
   ...jobMutants,
   ...periodMutants,
