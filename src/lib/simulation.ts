@@ -83,6 +83,7 @@ export const markNames = [
   "watch: revision larger than a page",
   "watch: starts at the compacted revision",
   "watch: idle poll continues",
+  "watch: turn confirmed by the leader",
   "watch: waits for a newer policy",
   "write: authorized under an outdated policy",
   "write: entry replaced by another leader",

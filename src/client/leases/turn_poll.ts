@@ -26,12 +26,7 @@ const pollMs = 5000;
 const jitterMs = 500;
 const action = "wait for a lock";
 
-/**
- * One poll, which returns `waiting` at its timeout. Null if the queue is too long for the node to order.
- *
- * The node answers from its own copy. That is safe, because a key that is created later never precedes this one: a turn
- * at any committed revision lasts until the key is deleted.
- */
+/** One poll, which returns `waiting` at its timeout. Null if the queue is too long for the node to order. */
 export async function pollTurn(query: TurnQuery, options: PollOptions): Promise<Turn | null> {
   const { router, signal } = options;
   const { endpoint, outcome } = await unlessAborted(send(query, options), signal);

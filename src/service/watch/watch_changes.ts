@@ -7,6 +7,7 @@ import { deny } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
 import { failed, type OnOutcome, type WatchPoll } from "../request.ts";
+import { confirmingTurn } from "./turn_confirmation.ts";
 
 /** Calls `done` once, as `Watches.poll` does. Returns a function that cancels the poll. */
 export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnOutcome): () => void {
@@ -56,8 +57,13 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
           outcome.kind === "done" && wantsAnnotations && node.view(groupZero).level !== level
             ? start()
             : onPolled(outcome);
+        const onConfirmed: OnOutcome = (outcome) => {
+          if (!isCancelled) onPolled(outcome);
+        };
         cancel = node.hosts(group)
-          ? spaces.contextOf({ name: space, id: group }).watches.poll(current, onPolled)
+          ? spaces
+              .contextOf({ name: space, id: group })
+              .watches.poll(current, confirmingTurn(context, poll, onConfirmed))
           : router.poll(group, forHosts(context, current), onRelayed);
       },
     );
