@@ -148,3 +148,14 @@ test("a follower learns of a release without waiting for the next entry", () =>
     }
     expect(lags.leased).toBeLessThan(0.8 * lags.plain);
   }));
+
+test("a past leader is read from a queue of several pages on a node that cannot order it", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, newSession }) => {
+    const large = "x".repeat(2 ** 20);
+    const { revision } = await client.put("/proa/lock/e/z", "first");
+    for (let at = 0; at < 9; at++) await client.put(`/proa/lock/e/${at}`, large);
+    const past = await client.revision();
+    await client.delete("/proa/lock/e/z");
+    const { library } = newSession({ lacksQueueQueries: true });
+    expect(await library.election("e").leader({ revision: past })).toEqual({ value: "first", token: revision });
+  }));
