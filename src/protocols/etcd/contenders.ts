@@ -2,11 +2,9 @@
  * The calls that wait in the queue of a lock or an election. A call that fails or is cancelled deletes its key, which
  * would otherwise take the lock for a client that no longer waits.
  *
- * It does so before it responds, and never afterwards: the client may then call again with the same lease, and a late
- * deletion would end the lock of that call.
+ * That deletion can be delayed until the client has called again with the same lease, and holds the lock. A call that finds
+ * its key therefore writes it again, and a deletion applies only to the version that its own call has written.
  */
-import { written } from "../../lib/byte_writer.ts";
-import { ByteReader } from "../../lib/byte_reader.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
 import { mark } from "../../lib/simulation.ts";
@@ -14,30 +12,24 @@ import { grpcCodes } from "../../net/http2/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
 import type { KeyPermission } from "../../service/keys/authorize_keys.ts";
 import {
-  type CommandResult,
   nullIfUnknownToNode,
-  readGetResponse,
   readTurnResponse,
-  readTxnResult,
   type Turn,
   type TurnQuery,
   writeDelete,
-  writeGet,
   writePut,
   writeTurnQuery,
-  writeTxn,
-  writeTxnQuery,
 } from "../../wire/mod.ts";
 import { ClientLiveness } from "./client_liveness.ts";
-import { done } from "./commands.ts";
-import { type EtcdContext, headerOf } from "./context.ts";
-import { EtcdError, etcdError } from "./errors.ts";
+import { done, readKey } from "./commands.ts";
+import type { EtcdContext } from "./context.ts";
+import { EtcdError } from "./errors.ts";
 import { ensurePermitted } from "./key_permissions.ts";
 import { leaseOf, noBytes } from "./key_values.ts";
 import { grant } from "./lease_service.ts";
 import { holdWaiter } from "./open_calls.ts";
 import type { Id } from "./proto/schema.ts";
-import { keyIn, positionOf, queueOf } from "./queue_keys.ts";
+import { keyIn, NodeStoppingError, positionOf, queueOf } from "./queue_keys.ts";
 import type { RpcCall } from "./rpc.ts";
 import type { Append, StoreAccess } from "./store_access.ts";
 
@@ -48,9 +40,8 @@ export interface Contender {
   readonly name: Uint8Array;
   /** With 0, the contender gets a new lease. */
   readonly lease: Id;
-  readonly value: Uint8Array;
-  /** Runs before the wait, if the key already existed with another value. */
-  readonly replaceValue?: (waiter: Waiter) => Promise<unknown>;
+  /** With null, a new key is empty, and an existing key keeps its value. */
+  readonly value: Uint8Array | null;
 }
 
 /** A key in a queue. */
@@ -59,13 +50,13 @@ export interface Waiter {
   /** The revision that created it. */
   readonly revision: number;
   readonly lease: Id;
-  /** The store's revision when the key was created or found. */
-  readonly storeRevision: number;
+  /** The revision at which this call wrote the key. */
+  readonly modRevision: number;
 }
 
 interface Joined extends Waiter {
-  /** The value of a key that this call found; null if this call created the key. */
-  readonly valueBefore: Uint8Array | null;
+  /** Whether this call created the key. */
+  readonly isNew: boolean;
 }
 
 /** The waiting calls of one etcd port. */
@@ -76,7 +67,7 @@ export class Contenders {
   /** Joins the queue, and resolves once all older keys are deleted. A lease has one position in each queue. */
   async acquire(call: RpcCall, contender: Contender): Promise<Waiter> {
     this.rejectIfDraining();
-    using _memory = holdWaiter(call, contender.name.length + contender.value.length);
+    using _memory = holdWaiter(call, contender.name.length + (contender.value?.length ?? 0));
     const liveness = new ClientLiveness();
     call.onGone(liveness.disconnect);
     const acquiring = contend(call, contender, liveness);
@@ -96,22 +87,21 @@ export class Contenders {
   }
 
   private rejectIfDraining(): void {
-    if (this.isDraining) throw etcdError("stopped");
+    if (this.isDraining) throw new NodeStoppingError();
   }
 }
 
 /** Null if the client has disconnected, or its key was deleted. */
 async function contend(call: RpcCall, contender: Contender, liveness: ClientLiveness): Promise<Waiter | null> {
   const { context } = call;
-  const { name, value, replaceValue } = contender;
-  const queue = queueOf(name);
-  const join = async (): Promise<Joined | null> => (liveness.isDisconnected ? null : enqueue(context, contender));
+  const queue = queueOf(contender.name);
+  const join = async (): Promise<Joined | null> =>
+    liveness.isDisconnected ? null : enqueue(context, contender, liveness);
   const waiter = await context.store.queues.run("write", queue, join);
   if (waiter === null) return null;
-  const { key, revision: token, valueBefore } = waiter;
+  const { key, revision: token } = waiter;
   const query = { kind: "turn", ...queue, key, token, lease: null, holders: 1 } as const;
-  if (valueBefore !== null) {
-    if (Buffer.compare(valueBefore, value) !== 0) await replaceValue?.(waiter);
+  if (!waiter.isNew) {
     // An earlier call may hold the lock with this key, and the failure of this call must not release it.
     const turn = await readTurn(context.store, query);
     if (turn !== "waiting") return turn === "held" ? waiter : null;
@@ -120,29 +110,33 @@ async function contend(call: RpcCall, contender: Contender, liveness: ClientLive
   try {
     while (turn === "waiting" && !liveness.isDisconnected) turn = await awaitTurn(call, query, liveness);
   } finally {
-    if (turn === "waiting" || liveness.isDisconnected) await leave(context.store, waiter);
+    if (turn === "waiting" || liveness.isDisconnected) await leave(context, waiter);
   }
   return turn === "held" && !liveness.isDisconnected ? waiter : null;
 }
 
-async function enqueue(context: EtcdContext, { name, value, lease: requested }: Contender): Promise<Joined> {
+/** Null if the client has disconnected, and this call has written nothing. */
+async function enqueue(context: EtcdContext, contender: Contender, liveness: ClientLiveness): Promise<Joined | null> {
+  const { name, value, lease: requested } = contender;
+  const { store } = context;
   await ensurePermitted(context, permissionsToContend(name, requested));
   const lease = requested === 0 ? (await grant(context, { TTL: ttl, ID: 0 })).ID : requested;
   const key = keyIn(name, lease.toString(16));
-  const then = written(writePut, { key, value, lease: leaseOf(lease), ifRevision: null });
-  const otherwise = written((writer) => writeTxnQuery(writer, written(writeGet, key)));
-  const compare = [{ key, target: "create_revision", relation: "=", operand: 0 }] as const;
-  const revisionBefore = headerOf(context).revision;
-  const { result, isRepeated } = await runRepeatable(context.store, (writer) =>
-    writeTxn(writer, { compare, then, else: otherwise }),
-  );
-  const [found] = readTxnResult(done(result).body ?? noBytes).operations;
-  const before = found?.kind === "query" ? readGetResponse(new ByteReader(found.answer)).state : null;
-  const revision = before?.createRevision ?? result.revision;
-  const isFromFirstAttempt = isRepeated && revision > revisionBefore;
-  const valueBefore =
-    before === null || (isFromFirstAttempt && Buffer.compare(before.value, value) === 0) ? null : before.value;
-  return { key, lease, revision, valueBefore, storeRevision: result.revision };
+  const put = { key, value: value ?? noBytes, lease: leaseOf(lease) };
+  for (const retry = store.retries(); ; retry()) {
+    const created = await store.runOnce((writer) => writePut(writer, { ...put, ifRevision: 0 }));
+    if (created.status !== "preconditionFailed") {
+      const { revision } = done(created);
+      return { key, lease, revision, modRevision: revision, isNew: true };
+    }
+    const { state } = await readKey(store, key);
+    if (liveness.isDisconnected) return null; // the key may be that of a retry
+    if (state === null) continue;
+    const rewrite = { ...put, value: value ?? state.value, ifRevision: state.modRevision };
+    const rewritten = await store.runOnce((writer) => writePut(writer, rewrite));
+    if (rewritten.status === "preconditionFailed") continue;
+    return { key, lease, revision: state.createRevision, modRevision: done(rewritten).revision, isNew: false };
+  }
 }
 
 /** A contender reads the whole queue and writes its own key. The key for a new lease can end in any hexadecimal ID. */
@@ -153,25 +147,6 @@ function permissionsToContend(name: Uint8Array, lease: Id): readonly KeyPermissi
       ? { kind: "range", access: "write", range: { start: keyIn(name, "1"), end: keyIn(name, "g") } }
       : { kind: "key", access: "write", key: keyIn(name, lease.toString(16)) },
   ];
-}
-
-/** Runs a command that is safe to repeat. After an unknown outcome, it is sent again for one more request timeout. */
-async function runRepeatable(
-  store: StoreAccess,
-  append: Append,
-): Promise<{ readonly result: CommandResult; readonly isRepeated: boolean }> {
-  let unknown: { readonly error: ProaError; readonly retry: () => void } | null = null;
-  for (;;) {
-    try {
-      unknown?.retry();
-      return { result: await store.run(append), isRepeated: unknown !== null };
-    } catch (error) {
-      // The rejection of a repeat says nothing about the first attempt.
-      if (!(error instanceof ProaError) || error.applied === "no") throw unknown?.error ?? error;
-      mark("etcd: write of a contender repeated");
-      unknown ??= { error, retry: store.retries() };
-    }
-  }
 }
 
 /** One step of the wait. */
@@ -206,15 +181,13 @@ async function readTurn(store: StoreAccess, query: TurnQuery): Promise<Turn> {
 }
 
 /** If the key cannot be deleted, it ends with its lease. */
-async function leave(store: StoreAccess, { key, revision }: Waiter): Promise<void> {
-  // Another call with the same lease may have created the key again.
-  const compare = [{ key, target: "create_revision", relation: "=", operand: revision }] as const;
-  const then = written(writeDelete, { key, ifRevision: null });
-  const remove: Append = (writer) => writeTxn(writer, { compare, then, else: noBytes });
+async function leave({ store, service }: EtcdContext, { key, modRevision }: Waiter): Promise<void> {
+  if (!service.spaces.has(service.group)) return;
+  const remove: Append = (writer) => writeDelete(writer, { key, ifRevision: modRevision });
   try {
-    await runRepeatable(store, remove).catch((error: unknown) => {
+    await store.runOnce(remove).catch((error: unknown) => {
       // The client's token may have expired during the wait, or its permission may have been revoked.
-      if (error instanceof ProaError && error.exit === 8) return runRepeatable(store.as(ownCaller), remove);
+      if (error instanceof ProaError && error.exit === 8) return store.as(ownCaller).runOnce(remove);
       throw error;
     });
   } catch (error) {

@@ -5,7 +5,7 @@ import { successor } from "../../lib/key_order.ts";
 import { readTxnResult, writeDelete, writePut, writeTxn } from "../../wire/mod.ts";
 import { ClientLiveness, type QueueCall } from "./client_liveness.ts";
 import { done } from "./commands.ts";
-import type { Contenders, Waiter } from "./contenders.ts";
+import type { Contenders } from "./contenders.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, statusOfFailure } from "./errors.ts";
 import { keyValueOf, leaseOf, noBytes } from "./key_values.ts";
@@ -34,11 +34,9 @@ export function electionService(contenders: Contenders): readonly Rpc[] {
       CampaignRequest,
       CampaignResponse,
       async ({ name, lease, value }, call) => {
-        const { context } = call;
-        const leaderOf = ({ key, revision, lease }: Waiter): LeaderKey => ({ name, key, rev: revision, lease });
-        const replaceValue = (found: Waiter): Promise<unknown> => writeAsLeader(context, leaderOf(found), value);
-        const waiter = await contenders.acquire(call, { name, lease, value, replaceValue });
-        return { header: headerOf(context, waiter.storeRevision), leader: leaderOf(waiter) };
+        const waiter = await contenders.acquire(call, { name, lease, value });
+        const leader = { name, key: waiter.key, rev: waiter.revision, lease: waiter.lease };
+        return { header: headerOf(call.context, waiter.modRevision), leader };
       },
     ),
     queueCall(

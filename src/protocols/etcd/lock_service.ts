@@ -11,7 +11,7 @@ import { HeaderOnlyResponse } from "./proto/kv_messages.ts";
 export function lockService(contenders: Contenders): readonly Rpc[] {
   return [
     queueCall(["/v3lockpb.Lock/Lock", "/v3/lock/lock"], LockRequest, LockResponse, async ({ name, lease }, call) => {
-      const { key } = await contenders.acquire(call, { name, lease, value: noBytes });
+      const { key } = await contenders.acquire(call, { name, lease, value: null });
       return { header: headerOf(call.context), key };
     }),
     queueCall(

@@ -6,7 +6,7 @@ import { prefixEnd } from "../../lib/key_order.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import type { KeyRange, RangeItem, Turn, TurnQuery } from "../../wire/mod.ts";
 import type { EtcdContext } from "./context.ts";
-import { EtcdError, statusOfError } from "./errors.ts";
+import { EtcdError, etcdError, statusOfError } from "./errors.ts";
 import { keyValueOf, noBytes } from "./key_values.ts";
 import type { KeyValue } from "./proto/kv_messages.ts";
 import type { Fields, MessageType } from "./proto/schema.ts";
@@ -33,7 +33,16 @@ export function queueCall<Q extends Fields, S extends Fields>(
   });
 }
 
+/** Keeps the code of a closed connection, after which clients try another node. */
+export class NodeStoppingError extends EtcdError {
+  constructor() {
+    const { code, message } = etcdError("stopped");
+    super(code, message);
+  }
+}
+
 export function toUnknownError(error: unknown, { user }: EtcdContext): unknown {
+  if (error instanceof NodeStoppingError) return error;
   const status = statusOfError(error, user);
   return status === null ? error : new EtcdError(grpcCodes.unknown, status.message);
 }

@@ -1,12 +1,20 @@
 /** Submits the commands and queries of one etcd client to the service layer, and decodes the responses. */
 import { ByteReader } from "../../lib/byte_reader.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { ByteWriter, written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
+import { mark } from "../../lib/simulation.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
 import { type CallTemplate, Coalescer } from "../../service/coalescer.ts";
 import type { ServiceContext } from "../../service/context.ts";
-import { type CommandResult, isResponseSince, readResult } from "../../wire/mod.ts";
+import {
+  type CommandResult,
+  isResponseSince,
+  noBytes,
+  onceStatusError,
+  readResult,
+  writeOnce,
+} from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
 import { QueueGate } from "./queue_gate.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
@@ -89,16 +97,10 @@ export class StoreAccess {
 
   /** Runs the command that `append` writes. Throws what `append` throws. */
   write(append: Append, done: Callback<CommandResult>): void {
-    const { shared } = this;
-    shared.writes.submit(
+    this.shared.writes.submit(
       this.caller,
       append,
-      (outcome) => {
-        if (outcome instanceof ProaError) return done(outcome);
-        const result = readResult(outcome);
-        shared.acknowledgedRevision = Math.max(shared.acknowledgedRevision, result.revision);
-        done(result);
-      },
+      (outcome) => done(outcome instanceof ProaError ? outcome : this.acknowledge(readResult(outcome))),
       this.memory,
     );
   }
@@ -122,6 +124,39 @@ export class StoreAccess {
         else resolve(outcome.body === undefined ? outcome : { ...outcome, body: new Uint8Array(outcome.body) });
       });
     });
+  }
+
+  /**
+   * Like {@link run}, for a caller that must know whether its command took effect. After an unknown outcome, the command is
+   * sent again under the same request id, for one more request timeout.
+   */
+  async runOnce(append: Append): Promise<CommandResult> {
+    const { router, group, platform } = this.service;
+    const session = Buffer.from(platform.randomBytes(10)).toString("hex");
+    const id = { born: router.viewOf(group).appliedIndex, session, seq: 1 };
+    const once = { ...id, commands: written(append) };
+    let unknown: { readonly error: ProaError; readonly retry: () => void } | null = null;
+    for (;;) {
+      try {
+        unknown?.retry();
+        const response = await this.submit(templateOf("write", "linearizable"), (writer) => writeOnce(writer, once), 1);
+        const { status, body = noBytes } = readResult(response);
+        if (onceStatusError(status) !== null) break;
+        return this.acknowledge(readResult(new ByteReader(body)));
+      } catch (error) {
+        // The rejection of a repeat says nothing about the first attempt.
+        if (!(error instanceof ProaError) || error.applied === "no") throw unknown?.error ?? error;
+        mark("etcd: write of a contender repeated");
+        unknown ??= { error, retry: this.retries() };
+      }
+    }
+    if (unknown !== null) throw unknown.error;
+    return this.run(append); // this node is so far behind that the store takes its id for an evicted one
+  }
+
+  private acknowledge(result: CommandResult): CommandResult {
+    this.shared.acknowledgedRevision = Math.max(this.shared.acknowledgedRevision, result.revision);
+    return result;
   }
 
   /** A copy of the responses to `count` queries, which all see the same state. */

@@ -1,5 +1,6 @@
 /** Long queues of etcd's locks, and what a call of the Lock service leaves behind when it fails. */
 import { expect, test } from "bun:test";
+import { grpcCodes } from "../../../src/net/http2/mod.ts";
 import { QueueGate } from "../../../src/protocols/etcd/queue_gate.ts";
 import { rejection } from "../../helpers/errors.ts";
 import { until } from "../../helpers/until.ts";
@@ -80,7 +81,7 @@ test("the waiters of a node that stops leave the queue", () =>
     await until(async () => (await queued(other)) === "job/1= job/2=");
     world.disableRestart(follower);
     await world.wholeNodeOf(follower).stop();
-    await waiting;
+    expect((await waiting).code).toBe(grpcCodes.unavailable);
     expect(await queued(other)).toBe("job/1=");
   }));
 
@@ -142,3 +143,68 @@ test("the gate admits a crowd in groups and in order, does not hold other queues
   for (let at = 0; at < 40; at++) void enter("a", at);
   expect(running.size).toBe(16);
 });
+
+test("a follower that catches up does not grant a lock whose key is already deleted", () =>
+  withEtcdCluster(async (client, { clients, cluster, leader, follower }) => {
+    const other = clients[leader.id - 1];
+    await lock(other, await grant(other, 1));
+    const waiting = lock(client, await grant(client, 2)).then(() => "granted", String);
+    await until(() => follower.service.context.watches.count === 1);
+    await cluster.loseLeader(follower.id);
+    await other.invoke("Lock/Unlock", { key: bytes("job/1") });
+    for (let count = 0; count < 20; count++) await put(other, "backlog", "x".repeat(2 ** 19));
+    await other.invoke("Lease/LeaseRevoke", { ID: 2 });
+    cluster.heal();
+    expect(await waiting).toContain("session is expired");
+  }));
+
+test("the late deletion of a cancelled call does not end the lock of its retry", () =>
+  withEtcdCluster(async (client, { clients, cluster, leader, follower, world, newSession }) => {
+    const other = clients[leader.id - 1];
+    await lock(other, await grant(other, 1));
+    const call = newSession().open(follower, "Lock/Lock", Infinity, { onMessage() {}, onEnd() {} });
+    call.send({ name: bytes("job"), lease: await grant(client, 2) });
+    await until(() => follower.service.context.watches.count === 1);
+    await cluster.loseLeader(follower.id);
+    call.cancel();
+    await other.invoke("Lock/Unlock", { key: bytes("job/1") });
+    await lock(other, 2);
+    cluster.heal();
+    await world.sleep(5000);
+    expect(await queued(other)).toBe("job/2=");
+  }));
+
+test("a cancelled call that is still on its way does not touch the key of its retry", () =>
+  withEtcdCluster(async (client, { clients, cluster, leader, follower, world, newSession }) => {
+    const other = clients[leader.id - 1];
+    await lock(other, await grant(other, 1));
+    const lease = await grant(other, 2);
+    await cluster.loseLeader(follower.id);
+    const call = newSession().open(follower, "Lock/Lock", Infinity, { onMessage() {}, onEnd() {} });
+    call.send({ name: bytes("job"), lease });
+    await world.sleep(100);
+    call.cancel();
+    const retry = lock(other, lease);
+    await world.sleep(100);
+    cluster.heal();
+    await world.sleep(3000);
+    expect((await other.invoke("KV/Range", { key: bytes("job/2") })).kvs).toMatchObject([{ version: 1 }]);
+    await other.invoke("Lock/Unlock", { key: bytes("job/1") });
+    expect(text((await retry).key)).toBe("job/2");
+  }));
+
+test("a holder keeps its lock if it calls again and cancels that call, also while the leader dies", () =>
+  withEtcdCluster(async (client, { cluster, leader, follower, world, newSession }) => {
+    await lock(client, await grant(client, 1));
+    for (const entries of [2, 1]) {
+      await world.sleep(100);
+      const last = follower.node.status(0).last_index + entries;
+      const call = newSession().open(follower, "Lock/Lock", Infinity, { onMessage() {}, onEnd() {} });
+      call.send({ name: bytes("job"), lease: 1 });
+      while (cluster.nodes.some(({ node }) => node.status(0).last_index < last)) await world.sleep(0.1);
+      if (entries === 1) cluster.kill(leader.id);
+      call.cancel();
+      await world.sleep(3000);
+      expect(await queued(client)).toBe("job/1=");
+    }
+  }));

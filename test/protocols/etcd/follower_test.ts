@@ -113,6 +113,17 @@ test("a serializable read includes an acknowledged write that its host lacks", (
     for (const response of await Promise.all(responses)) expect(response).toContain("k=new");
   }));
 
+test("a waiter fails at once when its space is removed", () =>
+  withRemoteSpace(async (client, hosts, { client: library, world }) => {
+    await put(client, "lock/holder", "");
+    const waiting = rejection(client.invoke("Lock/Lock", { name: Buffer.from("lock") }));
+    await until(() =>
+      hosts.some(({ service }) => service.context.spaces.contextOf({ name: "remote", id: 1 }).watches.count > 0),
+    );
+    await library.admin.removeSpace("remote");
+    expect(await Promise.race([waiting.then(() => "failed"), world.sleep(1000)])).toBe("failed");
+  }));
+
 test("a lock names the memory limit of a host that has no room for its waiter", () =>
   withRemoteSpace(async (client, hosts) => {
     await put(client, "lock/holder", "");
