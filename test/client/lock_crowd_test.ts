@@ -90,24 +90,25 @@ test("messages name the holders and count the waiters of a long queue", () =>
     await scene.client.lock("free", { holders: 1, [onQueued]: () => expect.unreachable() });
   }));
 
-test("an observer follows each leader, and candidates that join or leave do not wake it", () =>
+test("an observer follows each leader of a long queue, and catches up with a few requests", () =>
   inVirtualTime(async (scene) => {
-    const { client, world } = scene;
-    const election = client.election("e");
+    const { client } = scene;
+    const leaders = client.election("e").observe();
+    const next = async () => (await leaders.next()).value?.value ?? null;
+    expect(await next()).toBeNull();
+    const names = Array.from({ length: 150 }, (_, at) => `${150 - at}`);
+    await Promise.all(names.map((name) => client.put(`/proa/lock/e/${name}`, "old")));
+    await Promise.all(names.slice(1).map((name) => client.put(`/proa/lock/e/${name}`, name)));
+    await client.delete("/proa/lock/e/140");
+    await Promise.all(names.map((name) => client.delete(`/proa/lock/e/${name}`)));
     const seen = [];
-    const observe = async () => {
-      for await (const leader of election.observe()) seen.push(leader?.value ?? null);
+    const catchUp = async () => {
+      do seen.push(await next());
+      while (seen.at(-1) !== null);
     };
-    observe().catch(() => undefined);
-    await until(() => seen.length === 1);
-    const enter = (name: string) => client.put(`/proa/lock/e/${name}`, name);
-    for (const name of ["c", "b", "a", "d"]) await enter(name);
-    await world.sleep(300);
-    const others = () => enter("e").then(() => client.delete("/proa/lock/e/d"));
-    expect((await costOf(scene, others)).requests).toBe(2);
-    await Promise.all(["c", "b", "a", "e"].map((name) => client.delete(`/proa/lock/e/${name}`)));
-    await until(() => seen.length === 6);
-    expect(seen).toEqual([null, "c", "b", "a", "e", null]);
+    expect((await costOf(scene, catchUp)).requests).toBeLessThan(10);
+    expect(seen).toEqual(["old", ...names.slice(1).filter((name) => name !== "140"), null]);
+    await leaders.return();
   }));
 
 test("a waiter gets its turn although no node has memory for its poll", () =>

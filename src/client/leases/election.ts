@@ -9,7 +9,8 @@ import { lockKeyPrefix, type Lock, type LockOptions } from "./lock.ts";
 import { type QueueClient, readQueueHead } from "./queue_head.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { hideFields } from "../../lib/hidden_fields.ts";
-import { mark } from "../../lib/simulation.ts";
+import { mark, pageSize } from "../../lib/simulation.ts";
+import { keyText } from "../../wire/mod.ts";
 
 /** The leader of an {@link Election}. */
 export interface Leader {
@@ -62,33 +63,28 @@ export class Election {
   }
 }
 
-/**
- * Watches only the leader's key, so a candidate that joins or leaves wakes no observer. The next leader is read at the
- * revision of the change, so that none is skipped. Only the first read fails if the cluster is unreachable.
- */
+/** How many of the oldest candidates an observer keeps. It reads the next ones when all of these have left. */
+const windowSize = 64;
+
+/** Only the first read fails if the cluster is unreachable. */
 async function* leadersOf(
   client: ElectionClient,
   prefix: string,
   signal: AbortSignal,
 ): AsyncGenerator<Leader | null, void, void> {
   const pin = new HistoryPin();
-  /** The revision of the next read; undefined for the current one. */
+  /** The revision of the latest state; undefined to start at the current one. */
   let revision: number | undefined;
   let token: number | undefined = 0;
   for (;;) {
     try {
-      const head = await readQueueHead(client, { prefix, limit: 1 }, pin.add({ signal, revision }));
-      const [first] = head.items;
-      if (first?.createRevision !== token) {
-        token = first?.createRevision;
-        yield leaderOf(first);
-      }
-      const selection = first === undefined ? { prefix } : { key: first.key };
-      const only = first === undefined ? "put" : "delete";
-      const from: number = (revision ?? head.revision) + 1;
-      for await (const change of client.watch(selection, pin.add({ from, only, signal } as const))) {
-        revision = change.revision;
-        break;
+      for await (const state of oldestCandidates(client, prefix, { signal, revision, pin })) {
+        const { first } = state;
+        ({ revision } = state);
+        if (first?.createRevision !== token) {
+          token = first?.createRevision;
+          yield leaderOf(first);
+        }
       }
     } catch (error) {
       if (!(error instanceof ProaError) || signal.aborted) throw error;
@@ -97,6 +93,40 @@ async function* leadersOf(
         pin.id = null; // the cluster may have been restored
         revision = undefined;
       } else if (token === 0 || !isOutage(error)) throw error;
+    }
+  }
+}
+
+/** Yields the oldest candidate at `revision`, and at each later revision that changes the queue. */
+async function* oldestCandidates(
+  client: ElectionClient,
+  prefix: string,
+  {
+    signal,
+    revision,
+    pin,
+  }: { readonly signal: AbortSignal; readonly revision: number | undefined; readonly pin: HistoryPin },
+): AsyncGenerator<{ readonly first: KeyValue | undefined; readonly revision: number }, never, void> {
+  for (let at = revision; ;) {
+    const head = await readQueueHead(
+      client,
+      { prefix, limit: pageSize(windowSize) },
+      pin.add({ signal, revision: at }),
+    );
+    const oldest = new Map(head.items.map((item) => [keyText(item.key), item]));
+    let isWholeQueue = oldest.size === head.count;
+    at ??= head.revision;
+    yield { first: head.items[0], revision: at };
+    for await (const change of client.watch({ prefix }, pin.add({ from: at + 1, signal }))) {
+      at = change.revision;
+      for (const { key, now } of change.events) {
+        const name = keyText(key);
+        if (now === null) oldest.delete(name);
+        else if (oldest.has(name) || (isWholeQueue && oldest.size < pageSize(windowSize))) oldest.set(name, now);
+        else isWholeQueue = false;
+      }
+      if (oldest.size === 0 && !isWholeQueue) break;
+      yield { first: oldest.values().next().value, revision: at };
     }
   }
 }
