@@ -11,7 +11,7 @@ import { type KeyRange, keyText } from "../../wire/mod.ts";
 /** Even one call at a time would fill a queue as fast as its lock is handed over. */
 const runningMax = 16;
 /**
- * If no call of a queue has ended for this long, all of them start. The cluster is then unavailable, and each group would
+ * If no call of a queue has succeeded for this long, all of them start. The cluster is then unavailable, and each group would
  * otherwise wait for its own timeout. Milliseconds.
  */
 const stallMs = 1000;
@@ -20,7 +20,7 @@ interface Lane {
   running: number;
   /** In the order of arrival. */
   readonly waiting: RingQueue<() => void>;
-  endedAt: number;
+  succeededAt: number;
   cancelTimer: (() => void) | null;
 }
 
@@ -32,14 +32,15 @@ export class QueueGate {
   /** Reads and writes take turns separately, so that the read of the next holder does not wait for those who join. */
   async run<T>(kind: "read" | "write", queue: KeyRange, call: () => Promise<T>): Promise<T> {
     const name = `${kind} ${keyText(queue.start)}`;
-    const lane = this.lanes.get(name) ?? { running: 0, waiting: new RingQueue(), endedAt: 0, cancelTimer: null };
+    const lane = this.lanes.get(name) ?? { running: 0, waiting: new RingQueue(), succeededAt: 0, cancelTimer: null };
     this.lanes.set(name, lane);
     if (lane.running < pageSize(runningMax)) lane.running++;
     else await this.wait(lane);
     try {
-      return await call();
+      const result = await call();
+      lane.succeededAt = this.clock.now();
+      return result;
     } finally {
-      lane.endedAt = this.clock.now();
       if (--lane.running < pageSize(runningMax)) this.startNext(lane);
       if (lane.running === 0) this.lanes.delete(name);
     }
@@ -53,7 +54,7 @@ export class QueueGate {
 
   private watchForStall(lane: Lane, since: number): void {
     lane.cancelTimer = this.clock.at(since + stallMs, () => {
-      if (lane.endedAt > since) return this.watchForStall(lane, lane.endedAt);
+      if (lane.succeededAt > since) return this.watchForStall(lane, lane.succeededAt);
       while (lane.waiting.length > 0) this.startNext(lane);
     });
   }
