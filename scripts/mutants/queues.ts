@@ -44,7 +44,7 @@ export const queueMutants: readonly Mutant[] = [
   }),
   wholeMutant("queue: a cancelled call of etcd keeps its key", {
     file: "src/protocols/etcd/contenders.ts",
-    find: "await leave(context, waiter);",
+    find: "await leave(context, waiter, query);",
     replace: "void leave;",
   }),
   wholeMutant("queue: a range of etcd ignores its highest create revision", {

@@ -3,8 +3,10 @@
  * would otherwise take the lock for a client that no longer waits.
  *
  * That deletion can be delayed until the client has called again with the same lease, and holds the lock. A call that finds
- * its key therefore writes it again, and a deletion applies only to the version that its own call has written.
+ * its key therefore writes it again, and a deletion applies only to the version that its own call has written. Such a
+ * call may also share its key with an earlier call that still waits, so it leaves only if its client cancels it.
  */
+import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
 import { mark } from "../../lib/simulation.ts";
@@ -12,13 +14,16 @@ import { grpcCodes } from "../../net/http2/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
 import type { KeyPermission } from "../../service/keys/authorize_keys.ts";
 import {
+  type Comparison,
   nullIfUnknownToNode,
   readTurnResponse,
+  readTxnResult,
   type Turn,
   type TurnQuery,
   writeDelete,
   writePut,
   writeTurnQuery,
+  writeTxn,
 } from "../../wire/mod.ts";
 import { ClientLiveness } from "./client_liveness.ts";
 import { done, readKey } from "./commands.ts";
@@ -29,9 +34,9 @@ import { leaseOf, noBytes } from "./key_values.ts";
 import { grant } from "./lease_service.ts";
 import { holdWaiter } from "./open_calls.ts";
 import type { Id } from "./proto/schema.ts";
-import { keyIn, NodeStoppingError, positionOf, queueOf } from "./queue_keys.ts";
+import { keyIn, NodeStoppingError, positionOf, predecessorOf, queueOf } from "./queue_keys.ts";
 import type { RpcCall } from "./rpc.ts";
-import type { Append, StoreAccess } from "./store_access.ts";
+import type { StoreAccess } from "./store_access.ts";
 
 /** The lease TTL for a contender that supplies no lease, as in etcd. Seconds. */
 const ttl = 60;
@@ -70,7 +75,8 @@ export class Contenders {
     using _memory = holdWaiter(call, contender.name.length + (contender.value?.length ?? 0));
     const liveness = new ClientLiveness();
     call.onGone(liveness.disconnect);
-    const acquiring = contend(call, contender, liveness);
+    const isCancelled = (): boolean => liveness.isDisconnected && !this.isDraining;
+    const acquiring = contend(call, contender, { liveness, isCancelled });
     this.calls.set(liveness, acquiring);
     const waiter = await acquiring.finally(() => this.calls.delete(liveness));
     if (waiter !== null) return waiter;
@@ -92,7 +98,11 @@ export class Contenders {
 }
 
 /** Null if the client has disconnected, or its key was deleted. */
-async function contend(call: RpcCall, contender: Contender, liveness: ClientLiveness): Promise<Waiter | null> {
+async function contend(
+  call: RpcCall,
+  contender: Contender,
+  { liveness, isCancelled }: { readonly liveness: ClientLiveness; readonly isCancelled: () => boolean },
+): Promise<Waiter | null> {
   const { context } = call;
   const queue = queueOf(contender.name);
   const join = async (): Promise<Joined | null> =>
@@ -101,16 +111,13 @@ async function contend(call: RpcCall, contender: Contender, liveness: ClientLive
   if (waiter === null) return null;
   const { key, revision: token } = waiter;
   const query = { kind: "turn", ...queue, key, token, lease: null, holders: 1 } as const;
-  if (!waiter.isNew) {
-    // An earlier call may hold the lock with this key, and the failure of this call must not release it.
-    const turn = await readTurn(context.store, query);
-    if (turn !== "waiting") return turn === "held" ? waiter : null;
-  }
-  let turn: Turn = "waiting";
+  // The holder may call again, and then needs no poll, for which the node may have no room.
+  let turn = waiter.isNew ? "waiting" : await readTurn(context.store, query);
   try {
     while (turn === "waiting" && !liveness.isDisconnected) turn = await awaitTurn(call, query, liveness);
   } finally {
-    if (turn === "waiting" || liveness.isDisconnected) await leave(context, waiter);
+    const isAbandoned = turn === "waiting" || liveness.isDisconnected;
+    if (waiter.isNew ? isAbandoned : isCancelled()) await leave(context, waiter, query);
   }
   return turn === "held" && !liveness.isDisconnected ? waiter : null;
 }
@@ -132,10 +139,15 @@ async function enqueue(context: EtcdContext, contender: Contender, liveness: Cli
     const { state } = await readKey(store, key);
     if (liveness.isDisconnected) return null; // the key may be that of a retry
     if (state === null) continue;
-    const rewrite = { ...put, value: value ?? state.value, ifRevision: state.modRevision };
-    const rewritten = await store.runOnce((writer) => writePut(writer, rewrite));
-    if (rewritten.status === "preconditionFailed") continue;
-    return { key, lease, revision: state.createRevision, modRevision: done(rewritten).revision, isNew: false };
+    // Concurrent calls with one lease do not conflict, unless a value must be kept.
+    const condition =
+      value === null && state.value.length > 0
+        ? ({ target: "mod_revision", operand: state.modRevision } as const)
+        : ({ target: "create_revision", operand: state.createRevision } as const);
+    const then = written(writePut, { ...put, value: value ?? state.value, ifRevision: null });
+    const rewritten = await runIf(store, [{ key, relation: "=", ...condition }], then);
+    if (rewritten === null) continue;
+    return { key, lease, revision: state.createRevision, modRevision: rewritten, isNew: false };
   }
 }
 
@@ -164,8 +176,9 @@ async function awaitTurn(call: RpcCall, query: TurnQuery, liveness: ClientLivene
 async function awaitPredecessor(call: RpcCall, query: TurnQuery, liveness: ClientLiveness): Promise<Turn> {
   const position = await liveness.read(call, (store) => positionOf(store, query));
   if (position === null) return "waiting";
-  const { turn, keyBefore: key, revision } = position;
-  if (turn !== "waiting" || key === null) return turn;
+  const { turn, before, revision } = position;
+  if (turn !== "waiting" || before === null) return turn;
+  const { key } = before;
   await liveness.changes(call.context, { start: key, end: successor(key) }, revision).catch((error: unknown) => {
     // After a compaction, the next read decides.
     if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
@@ -181,16 +194,42 @@ async function readTurn(store: StoreAccess, query: TurnQuery): Promise<Turn> {
 }
 
 /** If the key cannot be deleted, it ends with its lease. */
-async function leave({ store, service }: EtcdContext, { key, modRevision }: Waiter): Promise<void> {
+async function leave({ store, service }: EtcdContext, waiter: Joined, query: TurnQuery): Promise<void> {
   if (!service.spaces.has(service.group)) return;
-  const remove: Append = (writer) => writeDelete(writer, { key, ifRevision: modRevision });
   try {
-    await store.runOnce(remove).catch((error: unknown) => {
+    await deleteKey(store, waiter, query).catch((error: unknown) => {
       // The client's token may have expired during the wait, or its permission may have been revoked.
-      if (error instanceof ProaError && error.exit === 8) return store.as(ownCaller).runOnce(remove);
+      if (error instanceof ProaError && error.exit === 8) return deleteKey(store.as(ownCaller), waiter, query);
       throw error;
     });
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
   }
+}
+
+async function deleteKey(store: StoreAccess, { key, modRevision, isNew }: Joined, query: TurnQuery): Promise<void> {
+  const isUnchanged = { key, target: "mod_revision", relation: "=", operand: modRevision } as const;
+  const remove = written(writeDelete, { key, ifRevision: null });
+  if (isNew) {
+    await runIf(store, [isUnchanged], remove);
+    return;
+  }
+  // An earlier call may hold the lock with this key, but not while an older key exists.
+  while ((await readKey(store, key)).state?.modRevision === modRevision) {
+    const before = await predecessorOf(store, query);
+    if (before === null) return;
+    const waits = {
+      key: before.key,
+      target: "create_revision",
+      relation: "=",
+      operand: before.create_revision,
+    } as const;
+    if ((await runIf(store, [isUnchanged, waits], remove)) !== null) return;
+  }
+}
+
+/** Returns the revision of the write; null if a comparison has failed. */
+async function runIf(store: StoreAccess, compare: readonly Comparison[], then: Uint8Array): Promise<number | null> {
+  const result = done(await store.runOnce((writer) => writeTxn(writer, { compare, then, else: noBytes })));
+  return readTxnResult(result.body ?? noBytes).succeeded ? result.revision : null;
 }

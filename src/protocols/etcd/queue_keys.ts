@@ -51,7 +51,7 @@ export function toUnknownError(error: unknown, { user }: EtcdContext): unknown {
 export function positionOf(
   store: StoreAccess,
   query: TurnQuery,
-): Promise<{ readonly turn: Turn; readonly keyBefore: Uint8Array | null; readonly revision: number }> {
+): Promise<{ readonly turn: Turn; readonly before: KeyValue | null; readonly revision: number }> {
   return atCurrentRevision(store, async () => {
     const reader = new RangeReader(store, "linearizable", null);
     const own = { isQueued: false };
@@ -60,8 +60,16 @@ export function positionOf(
       return selected <= created && created < query.token;
     });
     const turn = !own.isQueued ? "lost" : before === null ? "held" : "waiting";
-    return { turn, keyBefore: before?.key ?? null, revision: reader.revision };
+    return { turn, before, revision: reader.revision };
   });
+}
+
+/** The newest key that is older than that of `query`. */
+export async function predecessorOf(store: StoreAccess, query: TurnQuery): Promise<KeyValue | null> {
+  const { start, end, token } = query;
+  const selection = { order: "newest", createdMin: 0, createdMax: token - 1, limit: 1, keysOnly: true } as const;
+  const found = await new RangeReader(store, "linearizable", null).byCreation({ start, end, ...selection });
+  return found === null ? (await positionOf(store, query)).before : (found.kvs[0] ?? null);
 }
 
 /** The oldest key of a queue with its value, and the revision at which it was read. */

@@ -208,3 +208,33 @@ test("a holder keeps its lock if it calls again and cancels that call, also whil
       expect(await queued(client)).toBe("job/1=");
     }
   }));
+
+for (const ending of ["cancel", "late cancel", "stop"])
+  test(`a second call with the lease of a waiter ends by a ${ending}`, () =>
+    withEtcdCluster(async (_, { clients, cluster, leader, follower, world, newSession }) => {
+      const other = clients[leader.id - 1];
+      await lock(other, await grant(other, 1));
+      const earlier = lock(other, await grant(other, 2)).then(({ key }) => text(key), String);
+      await until(() => leader.service.context.watches.count === 1);
+      const call = newSession().open(follower, "Lock/Lock", Infinity, { onMessage() {}, onEnd() {} });
+      call.send({ name: bytes("job"), lease: 2 });
+      await until(() => follower.service.context.watches.count === 1);
+      world.disableRestart(follower);
+      if (ending === "late cancel") await cluster.loseLeader(follower.id);
+      if (ending === "stop") await world.wholeNodeOf(follower).stop();
+      else call.cancel();
+      await world.sleep(100);
+      await other.invoke("Lock/Unlock", { key: bytes("job/1") });
+      cluster.heal();
+      await world.sleep(5000);
+      const expected = ending === "cancel" ? [expect.stringContaining("session is expired"), ""] : ["job/2", "job/2="];
+      expect([await earlier, await queued(other)]).toEqual(expected);
+    }));
+
+test("concurrent calls with one lease do not conflict", () =>
+  withEtcdCluster(async (client, { leader }) => {
+    await lock(client, await grant(client, 1));
+    const { last_index: before } = leader.node.status(0);
+    await Promise.all(Array.from({ length: 48 }, () => lock(client, 1)));
+    expect(leader.node.status(0).last_index - before).toBeLessThan(48);
+  }));
