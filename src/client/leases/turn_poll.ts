@@ -10,6 +10,7 @@ import type { Operation } from "../operation.ts";
 import { outcomeError } from "../outcomes.ts";
 import { endpointFailureIn, type RpcOutcome } from "../rpc/connection.ts";
 import type { EndpointRouter } from "../rpc/router.ts";
+import { jitterMs, pollMs } from "../watch/watch.ts";
 
 export type TurnRouter = Pick<EndpointRouter, "seek" | "discovery" | "onResponse" | "onFailure" | "onWatchRefused">;
 
@@ -20,13 +21,12 @@ interface PollOptions {
   readonly signal: AbortSignal;
 }
 
-/** A node that is cut off from the leader delays a handover by at most this time. Milliseconds. */
-const pollMs = 5000;
-/** Added to the measured network time before a poll counts as lost. Milliseconds. */
-const jitterMs = 500;
 const action = "wait for a lock";
 
-/** One poll, which returns `waiting` at its timeout. Null if the queue is too long for the node to order. */
+/**
+ * One poll, which returns `waiting` at its timeout. A node that is cut off from the leader thus delays a handover by at
+ * most that time. Null if the queue is too long for the node to order.
+ */
 export async function pollTurn(query: TurnQuery, options: PollOptions): Promise<Turn | null> {
   const { router, signal } = options;
   const { endpoint, outcome } = await unlessAborted(send(query, options), signal);

@@ -69,14 +69,14 @@ interface WatchDependencies {
 }
 
 /** The long-poll timeout in milliseconds, which is also the interval of progress notifications. */
-const pollMs = 5000;
+export const pollMs = 5000;
 /**
  * The timeout of the first poll in milliseconds. It is short, so that the first progress notification or error arrives
  * quickly.
  */
 const firstPollMs = 100;
 /** Added to the measured network time before a poll counts as lost. Milliseconds. */
-const jitterMs = 500;
+export const jitterMs = 500;
 /** A node may lack the memory for ever, so a new watch gives up after about two seconds. A running watch keeps trying. */
 const admission = { attemptsMax: 4, pauseStepMs: 400 };
 const noMemory = { cause: "rejected", reason: "it has no memory for the watch" } as const;
