@@ -1,7 +1,7 @@
 /** Converts the users and roles in a snapshot of etcd, and names what cannot be kept. */
 import { rightOf, decodeMessage, StoredRole, StoredUser, rootRoleRecord } from "../protocols/etcd/mod.ts";
 import { Rules } from "../auth/rules.ts";
-import { type RecordChange, type Right, isStorableName, defaultSpace, keyText, keyBytesMax } from "../wire/mod.ts";
+import { type RecordChange, type Right, isStorableName, defaultSpace, rangeKeyText, keyBytesMax } from "../wire/mod.ts";
 import type { BoltFile } from "./bolt_file.ts";
 import { rootRole, type User, usersMax, rolesMax, rightsMax } from "../auth/policy_state.ts";
 import { bcryptCostOf } from "../auth/passwords.ts";
@@ -76,7 +76,7 @@ function rightsOf(
       continue;
     }
     const right = { ...found, start: shortened(found.start), end: found.end && shortened(found.end) };
-    const range = `${right.start.length} ${keyText(right.start)}${right.end === null ? "" : keyText(right.end)}`;
+    const range = rangeKeyText(right);
     const { access = right.access } = byRange.get(range) ?? {};
     byRange.set(range, access === right.access ? right : { ...right, access: "readwrite" });
   }

@@ -4,7 +4,7 @@
  * cache of this node, and no part of the replicated state.
  */
 import { mark, pageSize } from "../lib/simulation.ts";
-import { type KeyRange, keyText, orderedKeysMax } from "../wire/mod.ts";
+import { type KeyRange, orderedKeysMax, rangeKeyText } from "../wire/mod.ts";
 import type { History } from "./history.ts";
 import {
   type KeyNumber,
@@ -85,7 +85,7 @@ export class CreationOrders {
 
   private current(range: KeyRange, count: number, budget: WorkBudget): OrderedKeys<Creation> {
     const { changeCounts, history } = this.keys;
-    const name = rangeText(range);
+    const name = rangeKeyText(range);
     const changeCount = changeCounts.puts + changeCounts.deletes;
     let order = this.take(name);
     const backlog = changeCount - (order?.changeCount ?? 0);
@@ -155,10 +155,6 @@ export class CreationOrders {
       this.take(oldest);
     }
   }
-}
-
-function rangeText({ start, end }: KeyRange): string {
-  return `${start.length} ${keyText(start)}${end === null ? "" : keyText(end)}`;
 }
 
 /** The keys of one range at one revision: those that are still live, and those that were deleted since. */

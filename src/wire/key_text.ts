@@ -2,6 +2,7 @@
  * Converts a key to a string with one UTF-16 unit per byte (latin1), so that any key can be looked up in a Map and `<`
  * orders keys by their bytes. Not for display.
  */
+import type { KeyRange } from "./common_fields.ts";
 
 export function keyText(key: Uint8Array): string {
   return keyTextAt(key, 0, key.length);
@@ -15,6 +16,11 @@ interface Latin1Slice {
 /** Converts the key `bytes[start, end)`. */
 export function keyTextAt(bytes: Uint8Array, start: number, end: number): string {
   return (Buffer.prototype as Latin1Slice).latin1Slice.call(bytes, start, end);
+}
+
+/** Equal for equal ranges, so that a range can be looked up in a Map. */
+export function rangeKeyText({ start, end }: KeyRange): string {
+  return `${start.length} ${keyText(start)}${end === null ? "" : keyText(end)}`;
 }
 
 /** The inverse of {@link keyText}. */

@@ -8,7 +8,7 @@ import {
   type ChangesQuery,
   type ChangesResponse,
   featureLevels,
-  keyText,
+  rangeKeyText,
   throwIfInvalid,
   validateRange,
   writeChanges,
@@ -21,7 +21,7 @@ type Selection = Pick<ChangesQuery, "start" | "end" | "previous" | "only">;
 
 /** Equal for watches that receive the same changes. */
 export function selectionKeyOf({ start, end, previous, only }: Selection): string {
-  return `${previous} ${only} ${start.length} ${keyText(start)}${end === null ? "" : keyText(end)}`;
+  return `${previous} ${only} ${rangeKeyText({ start, end })}`;
 }
 
 interface PollRequest {

@@ -4,7 +4,7 @@
  * no key has its turn while an older key with the same number of holders still waits.
  */
 import { DeadlineHeap, type HeapItem } from "../../lib/deadline_heap.ts";
-import { type Change, type KeyRange, keyText, type TurnQuery } from "../../wire/mod.ts";
+import { type Change, type KeyRange, keyText, rangeKeyText, type TurnQuery } from "../../wire/mod.ts";
 import type { ChangeFeed, Subscriber } from "./change_feed.ts";
 
 /** `due` is the token. */
@@ -71,7 +71,7 @@ export class WaitingTurns<Poll> {
   }
 
   private queueOf({ start, end, holders }: TurnQuery, revision: number): Queue<Poll> | null {
-    const name = `${holders} ${start.length} ${keyText(start)}${end === null ? "" : keyText(end)}`;
+    const name = `${holders} ${rangeKeyText({ start, end })}`;
     return this.queues.get(name) ?? this.open(name, { start, end }, revision);
   }
 
