@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 import type { Page } from "playwright-core";
 import { browserIsMissing, expectAccessible, expectPresentable, withPage } from "./browser.ts";
 import { button, focusFollowsForms, openView, showValue } from "./controls.ts";
+import { headerIsBriefOnPhones, shortcutsCanBeDisabled, verdictLeadsHeader } from "./header_steps.ts";
 import { keysAreEdited, largeFolderIsCounted, valuesAreHidden } from "./keys_steps.ts";
 import { longNumbersFit } from "./long_numbers.ts";
 import {
@@ -30,6 +31,9 @@ test.skipIf(browserIsMissing !== null)(name, async () => {
     await withPage(String(url), async (page) => {
       await page.getByRole("heading", { name: "Healthy" }).waitFor();
       await viewsHaveAddresses(page);
+      await verdictLeadsHeader(page);
+      await headerIsBriefOnPhones(page);
+      await shortcutsCanBeDisabled(page);
       await idleClusterShowsNoLoad(page);
       await openView(page, "Keys");
       await focusFollowsForms(page, [["Put a key", "key", "Cancel"]]); // the form of an empty store is already shown
@@ -187,8 +191,9 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   expect(await page.locator("img").count()).toBe(0);
   await expectAccessible(page);
   await page.getByRole("button", { name: "Show default" }).click();
-  await page.locator('[data-row="3"]').waitFor();
+  await page.locator('[data-host="3"]').waitFor();
   expect(page.url()).toBe(`${origin}/${hash}`);
+  await openView(page, "Raft");
 }
 
 async function linksAreCutAndHealed(page: Page, demo: LocalDemo): Promise<void> {

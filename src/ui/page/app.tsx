@@ -18,6 +18,7 @@ import { NodeTable } from "./node_table.tsx";
 import { type ViewName, viewNames } from "./place.ts";
 import { Ring } from "./ring.tsx";
 import { isSignInNeeded } from "./session.ts";
+import { ShortcutHelp } from "./shortcut_help.tsx";
 import { Rejection, SignIn } from "./sign_in.tsx";
 import { SpaceMembers } from "./space_members.tsx";
 import { MissingSpace, SpacesPanel } from "./spaces_panel.tsx";
@@ -66,6 +67,7 @@ function contentOf(name: ViewName, cluster: ClusterView): JSX.Element {
           <SpacesPanel />
           {cluster.space !== defaultSpace && <SpaceMembers cluster={cluster} />}
           <LocksPanel />
+          <ShortcutHelp />
         </>
       );
     case "keys":

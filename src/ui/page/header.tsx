@@ -9,7 +9,6 @@ import { hostOf, named } from "./hosts.ts";
 import { Badge } from "./node_table.tsx";
 import type { ClusterView, Level } from "./cluster_view.ts";
 import { setSession, session } from "./session.ts";
-import { shortcutsAreOn, toggleShortcuts } from "./shortcuts.ts";
 import { defaultSpace } from "./location.ts";
 import { SpaceSelector } from "./spaces_panel.tsx";
 import { currentView, latest, disconnectedSince, displayedTime, isDemo, knownServices } from "./state.ts";
@@ -30,17 +29,14 @@ export function Header({ cluster, title }: { readonly cluster: ClusterView; read
     document.title = `${levelIcons[level]} ${fullName}: ${verdict} – ${title}`;
   }, [level, fullName, verdict, title]);
   return (
-    <header class={level}>
+    <header class={currentView.value === "overview" ? level : `${level} brief`}>
       <div class="top">
         <b>{name}</b>
-        <span>
+        <span class="version">
           {name === "proa" ? "version" : "proa"} {version}
         </span>
         <SpaceSelector />
         <span class="grow" />
-        <label class="switch" title="/ finds a key. In the Raft view, 1 to 9 select a node and P pauses.">
-          <input type="checkbox" checked={shortcutsAreOn.value} onChange={toggleShortcuts} /> single-key shortcuts
-        </label>
         {session.value !== null && (
           <button type="button" class="chip" onClick={() => setSession(null)}>
             Sign {displayName(session.value.user)} out
@@ -73,9 +69,7 @@ export function Header({ cluster, title }: { readonly cluster: ClusterView; read
           </div>
         )}
         <div>
-          <dt>
-            {cluster.up} of {plural(cluster.voters.length, "voter")} active
-          </dt>
+          <dt>Quorum of {cluster.quorum}</dt>
           <dd>
             <Quorum cluster={cluster} />
           </dd>
@@ -104,7 +98,7 @@ export function OutageHint(): JSX.Element {
 
 /** One box for each voter. Those left of the line form a quorum; those right of it may fail. */
 function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
-  const { voters, quorum, up, spare } = cluster;
+  const { voters, quorum, up } = cluster;
   return (
     <>
       <span class="pips" aria-hidden="true">
@@ -112,7 +106,7 @@ function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
           <i key={id} class={`${at < up ? "on" : ""} ${at === quorum ? "first" : ""}`} />
         ))}
       </span>
-      {spare < 0 ? `${-spare} missing` : `${spare} may fail`}
+      {up} of {plural(voters.length, "voter")} active
     </>
   );
 }

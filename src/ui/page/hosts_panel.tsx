@@ -5,9 +5,11 @@ import { type ClusterView, type NodeView, viewOf } from "./cluster_view.ts";
 import { needsAttention } from "../../doctor/finding.ts";
 import { diagnosis } from "./diagnosis.ts";
 import { hostOf, named } from "./hosts.ts";
+import { Link } from "./link.tsx";
 import { defaultSpace } from "./location.ts";
 import { AddButton, MemberActions, MemberChange } from "./member_changes.tsx";
 import { Badge } from "./node_table.tsx";
+import { isDemo } from "./state.ts";
 import * as texts from "./texts.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
 import { sizeText } from "../../lib/size.ts";
@@ -30,6 +32,11 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
           {texts.plural(cluster.voters.length, "voter")}; a quorum is {cluster.quorum}
         </span>
         <span class="grow" />
+        {isDemo.value && (
+          <span class="small">
+            <Link to={{ view: "raft" }}>Inject a fault</Link>
+          </span>
+        )}
         {isRoot && <AddButton cluster={cluster} />}
       </div>
       <div class="hosts">

@@ -10,7 +10,7 @@ export const viewNames = ["overview", "keys", "changes", "access", "raft"] as co
 export type ViewName = (typeof viewNames)[number];
 
 export interface Place {
-  /** Null for the cluster's first view, which depends on whether the cluster is a demo. */
+  /** Null if the address names no view; the page then shows the overview. */
   readonly view: ViewName | null;
   readonly space: string;
   /** The selected key, which may hold any bytes. */

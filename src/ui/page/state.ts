@@ -48,8 +48,7 @@ export const demoAccess = signal<"unknown" | "none" | "locked" | "open">("unknow
 
 export const isDemo = computed(() => demoAccess.value === "open" || demoAccess.value === "locked");
 
-/** The visible view. A demo teaches Raft, and the operator of any other cluster first needs its hosts. */
-export const currentView = computed<ViewName>(() => viewInUrl.value ?? (isDemo.value ? "raft" : "overview"));
+export const currentView = computed<ViewName>(() => viewInUrl.value ?? "overview");
 
 /** Whether the visible view follows the events of the nodes. */
 export const followsEvents = computed(() => currentView.value === "raft" || currentView.value === "overview");
