@@ -81,7 +81,7 @@ function fencingNotes(stores: readonly Store[], revisionBump: number, origin: Ne
         ]),
     ...(hasLeases
       ? [
-          "leases are kept, but not the keys that were attached later; restart lock holders that use etcd, HTTP or proa up to 0.3.0",
+          "leases are kept, but not the keys that were attached later; restart lock holders that use the etcd or HTTP API",
         ]
       : []),
   ];

@@ -21,7 +21,7 @@ interface RejectedRevert {
 export const skipReasons = {
   conflict: "it has been changed since",
   lease_expired: "its lease has ended",
-  too_large: "its old value exceeds 7.5 MiB, or 1 MiB on a node of version 0.3.0 or older",
+  too_large: "its old value exceeds the size limit of the node",
   lock: "it belongs to a lock",
 } as const;
 

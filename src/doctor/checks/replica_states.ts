@@ -25,6 +25,6 @@ export function replicaStateFindings({ reports, replicaHashes: hashes }: Examina
   }
   const missing = ids.filter((id) => hashes.length < 2 || !hashes.some((hash) => hash.id === id));
   if (ids.length < 2 || missing.length === 0) return [];
-  const message = `the state of ${nodesText(missing)} was not compared: the replica runs version 0.2.0, lags, has too much state for the timeout, or does not serve it to this client`;
+  const message = `the state of ${nodesText(missing)} was not compared: the replica lags, has too much state for the timeout, or does not serve it to this client`;
   return [{ ...finding, severity: "advice", nodes: missing, message, command: proa`doctor --timeout 60s` }];
 }

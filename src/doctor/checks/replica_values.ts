@@ -33,7 +33,7 @@ export function replicaValueFindings(
   );
   const nodes = [...new Set([...comparisons.values()].flatMap(({ skipped }) => skipped))].sort((a, b) => a - b);
   if (nodes.length === 0) return findings;
-  const message = `the values of ${nodesText(nodes)} were not compared: a node needs a release after 0.5.0, readable data, and a client port that this machine can reach`;
+  const message = `the values of ${nodesText(nodes)} were not compared: a node needs a current release, readable data, and a client port that this machine can reach`;
   return [...findings, { ...finding, severity: "advice", nodes, message, command: proa`cluster status` }];
 }
 
