@@ -17,6 +17,7 @@ import type { RequestOf } from "../index.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { operandWords } from "../../../src/lib/shell_quote.ts";
 import { escapeName } from "../../output/escape.ts";
+import { stdoutIsTerminal } from "../../output/output.ts";
 
 type PermissionOptions = RequestOf<"role revoke">;
 
@@ -108,7 +109,20 @@ async function leaseKeys(
 
 async function change({ name }: PermissionOptions, body: Json<"roleChange">, context: Context): Promise<void> {
   const role = await adminOf(context).changeRole(name, body);
-  context.output.confirmation(role, `ok role ${escapeName(name)} rights=${role.rights.length}`);
+  const shortForm = `rights=${role.rights.length}`; // scripts compare it
+  context.output.confirmation(
+    role,
+    `ok role ${escapeName(name)} ${stdoutIsTerminal() ? permissionsText(role) : shortForm}`,
+  );
+}
+
+/** A grant for a lease can add thousands of permissions, which `proa role show` lists. */
+const permissionsShownMax = 10;
+
+function permissionsText({ rights }: Json<"role">): string {
+  const summary = `now has ${rights.length === 1 ? "1 permission" : `${rights.length} permissions`}`;
+  if (rights.length === 0 || rights.length > permissionsShownMax) return summary;
+  return `${summary}:\n${table(columns.slice(1), rights.map(permissionCells)).trimEnd()}`;
 }
 
 function spaceOf({ globals: { space } }: Context): { readonly space?: string } {
