@@ -15,9 +15,10 @@ import { settingFindings } from "./checks/settings.ts";
 import { spaceFindings } from "./checks/spaces.ts";
 import type { Examination } from "./examination.ts";
 import { type Finding, needsAttention, sortBySeverity } from "./finding.ts";
-import { withFlagsReminder } from "./fixes.ts";
+import { withInstructions } from "./fixes.ts";
 import { scrubFindings } from "./checks/scrubs.ts";
 import { proa } from "../lib/errors.ts";
+import { type NodeHosts, noHosts } from "../lib/node_hosts.ts";
 
 /** Pure functions. Causes come before their symptoms. */
 const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
@@ -39,9 +40,9 @@ const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
   checklistFindings,
 ];
 
-/** All findings, most severe first. */
-export function diagnose(examination: Examination): readonly Finding[] {
-  const findings = checks.flatMap((check) => check(examination)).map(withFlagsReminder);
+/** All findings, most severe first. With `hosts`, their messages say on which host a command must run. */
+export function diagnose(examination: Examination, hosts: NodeHosts = noHosts): readonly Finding[] {
+  const findings = checks.flatMap((check) => check(examination)).map((finding) => withInstructions(finding, hosts));
   return sortBySeverity([...unexplainedStates(examination, findings), ...findings]);
 }
 

@@ -24,15 +24,20 @@ export interface Finding {
   readonly command: Hint;
   /** Set if the command runs on another machine, where the flags of this connection mean nothing. Not in the JSON. */
   readonly runsElsewhere?: boolean;
+  /** The nodes on whose hosts the command must run. Absent if any client can run it. Not in the JSON. */
+  readonly runsOn?: readonly number[];
 }
 
-interface FindingJson extends Omit<Finding, "runsElsewhere"> {
+/** A suggested command, and where it must run. */
+export type Fix = Pick<Finding, "command" | "runsOn">;
+
+interface FindingJson extends Omit<Finding, "runsElsewhere" | "runsOn"> {
   readonly command: string;
   readonly name: string;
 }
 
 /** Compatibility (0.3.0): `check` calls free disk space `space`, although `spaces` is the check of key spaces. */
-export function findingJson({ runsElsewhere: _, ...finding }: Finding, commandText: string): FindingJson {
+export function findingJson({ runsElsewhere: _, runsOn: __, ...finding }: Finding, commandText: string): FindingJson {
   return {
     ...finding,
     command: commandText,

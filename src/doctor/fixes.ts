@@ -1,8 +1,10 @@
 /** Suggested commands. Words in capitals are placeholders. */
 import { type Examination, isReplica } from "./examination.ts";
-import type { Finding } from "./finding.ts";
+import type { Finding, Fix } from "./finding.ts";
 import { commandsIn, isCommand } from "../lib/connected_command.ts";
 import { type Hint, type HintPart, proa, type SuggestedCommand } from "../lib/errors.ts";
+import { hostList, type NodeHosts } from "../lib/node_hosts.ts";
+import { listText } from "../lib/phrases.ts";
 import { andThen, forShell, quoteWord } from "../lib/shell_quote.ts";
 
 /** Restarts the node of the default data directory. It can never found a cluster. */
@@ -10,6 +12,9 @@ const existingNodeCommand = proa`node start --existing`;
 
 /** Stops a node of a cluster that a recovery has replaced. */
 export const stopOldNodeCommand = proa`node stop`;
+
+/** Creates a new cluster from the data of one node. */
+export const recoverCommand = inSequence([proa`node stop`, proa`node recover`]);
 
 /** Shows why a disk is stalled. */
 export const kernelLogCommand = "dmesg | tail";
@@ -25,6 +30,11 @@ export function startCommand({ isDemo, reports }: Examination): Hint {
 
 /** Additional flags for the start, a command to run before it, or a placeholder for a new path of the data directory. */
 type Change = { readonly flags: readonly string[] } | { readonly before: string } | { readonly moveTo: string };
+
+/** Restarts a node with `change`, on its host. */
+export function restartWith(examination: Examination, id: number, change: Change): Fix {
+  return { command: restartCommandWith(examination, id, change), runsOn: [id] };
+}
 
 /** The commands that stop a node and start it with `change`. They can never found a cluster. */
 export function restartCommandWith(examination: Examination, id: number, change: Change): readonly HintPart[] {
@@ -54,24 +64,35 @@ export function inSequence(steps: readonly HintPart[]): readonly HintPart[] {
   return steps.flatMap((step) => [andThen, step]).slice(1);
 }
 
-const adviceOfCommand = new Map<Hint, string>([
-  [existingNodeCommand, "run this on the node's host, or its usual command under systemd or proa etcd"],
-  [stopOldNodeCommand, "run this on the host of each old node, or the two clusters diverge"],
-  [kernelLogCommand, "look for errors of the disk on the node's host"],
+/** Each gets the hosts on which the command must run, or null if they are unknown. */
+const adviceOfCommand = new Map<Hint, (hosts: string | null) => string>([
+  [
+    existingNodeCommand,
+    (hosts) => `run this on ${hosts ?? "the node's host"}, or its usual command under systemd or proa etcd`,
+  ],
+  [stopOldNodeCommand, (hosts) => `run this on ${hosts ?? "the host of each old node"}, or the two clusters diverge`],
+  [recoverCommand, (hosts) => `run this on ${hosts ?? "its host"}`],
+  [kernelLogCommand, (hosts) => `look for errors of the disk on ${hosts ?? "the node's host"}`],
   [
     processCommand,
-    "its host may be down or cut off, or its process blocked: on that host, state D is a wait for the disk",
+    (hosts) =>
+      `its host may be down or cut off, or its process blocked: on ${hosts ?? "that host"}, state D is a wait for the disk`,
   ],
 ]);
 
 /** Says where and how to run the command. Nodes do not report how they were started. */
-export function withFlagsReminder(finding: Finding): Finding {
-  const known = adviceOfCommand.get(finding.command);
-  if (known !== undefined) return { ...finding, message: `${finding.message}; ${known}` };
-  const runs = (name: string): boolean => commandsIn(finding.command).some((command) => isCommand(command, name));
-  if (!runs("node stop") || !runs("node start")) return finding;
-  const advice = "keep the node's other flags when you restart it, and repeat proa node install for a service";
-  return { ...finding, message: `${finding.message}; ${advice}` };
+export function withInstructions(finding: Finding, hosts: NodeHosts): Finding {
+  const { message, command, runsOn = [] } = finding;
+  const names = hostList(runsOn, hosts);
+  const place = names.length === 0 ? null : listText(names);
+  const advice = adviceOfCommand.get(command);
+  if (advice !== undefined) return { ...finding, message: `${message}; ${advice(place)}` };
+  const runs = (name: string): boolean => commandsIn(command).some((each) => isCommand(each, name));
+  const clauses = [message];
+  if (runs("node stop") && runs("node start"))
+    clauses.push("keep the node's other flags when you restart it, and repeat proa node install for a service");
+  if (place !== null) clauses.push(`run this on ${place}`);
+  return { ...finding, message: clauses.join("; ") };
 }
 
 /**

@@ -21,6 +21,9 @@ import { replicaValueFindings } from "../../../src/doctor/checks/replica_values.
 import { sizeText } from "../../../src/lib/size.ts";
 import { adminOf } from "../../client/admin.ts";
 import type { RequestOf } from "../index.ts";
+import { rememberHosts } from "../../client/node_hosts.ts";
+import type { Examination } from "../../../src/doctor/examination.ts";
+import { type NodeHosts, withHostNames } from "../../../src/lib/node_hosts.ts";
 
 /** Throws CHECK_FAILED if a finding needs attention, whether or not the cluster is healthy. */
 export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context): Promise<void> {
@@ -31,11 +34,13 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
   const examination = await examine(
     isRenewed ? { ...context, deadline: performance.now() + timeoutMsDefault } : context,
   );
+  const hosts = rememberHosts(examination.reports, context);
   const findings = sortBySeverity([
-    ...diagnose(examination),
+    ...diagnose(examination, hosts),
     ...unfinishedScrubFindings(scrubs ?? []),
     ...(scrub ? replicaValueFindings(examination, await compareSpaces(examination, context)) : []),
-  ]);
+  ]).map((finding) => forReader(finding, examination, hosts));
+  const note = (text: string): void => output.note(withHostNames(text, hosts));
   const ok = !findings.some(needsAttention);
   const { view, reports } = examination;
   const lastPasses = reports.flatMap(({ node_id, scrub: status }) =>
@@ -54,17 +59,15 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
   output.result(json, () => findings.map((finding) => lineOf(finding, context)).join(""));
   for (const { id, pass } of scrubs ?? [])
     if (pass !== undefined)
-      output.note(
-        `node ${id} checked ${sizeText(pass.bytes)}: ${pass.repaired} repaired, ${pass.unrepaired} not repaired`,
-      );
+      note(`node ${id} checked ${sizeText(pass.bytes)}: ${pass.repaired} repaired, ${pass.unrepaired} not repaired`);
   const lastScrubs = scrubs === null ? lastScrubsText(view.nodes, Date.now()) : null;
-  for (const note of [lastScrubs, cachedScrubsText(view.nodes)]) if (note !== null) output.note(note);
+  for (const text of [lastScrubs, cachedScrubsText(view.nodes)]) if (text !== null) note(text);
   const machines = [...examination.machines.values()];
   if (examination.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
     output.note("disks, certificates, settings, backups and join tokens were not checked: that needs the role root");
   const unchecked = reports.filter(({ node_id }) => !examination.machines.has(node_id)).map(({ node_id }) => node_id);
   if (machines.length > 0 && unchecked.length > 0)
-    output.note(
+    note(
       `disks, certificates and settings were not checked on ${nodesText(unchecked)}: no report came from the client port`,
     );
   if (!ok) {
@@ -78,7 +81,14 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
   }
   const responding = view.nodes.filter(({ id }) => reports.some(({ node_id }) => node_id === id));
   const counts = `${responding.length} of ${view.nodes.length} nodes respond`;
-  output.note(`${view.health}: ${counts}, node ${view.leader ?? "?"} leads`);
+  note(`${view.health}: ${counts}, node ${view.leader ?? "?"} leads`);
+}
+
+/** Names the hosts. The contexts and files of this machine mean nothing to a command that runs on another host. */
+function forReader(finding: Finding, { machines, here }: Examination, hosts: NodeHosts): Finding {
+  const isRemote = (id: number): boolean => hosts.has(id) && machines.get(id)?.machine !== here;
+  const message = withHostNames(finding.message, hosts);
+  return { ...finding, message, ...(finding.runsOn?.some(isRemote) === true && { runsElsewhere: true }) };
 }
 
 const styles: Record<Severity, Style> = { critical: "red", warning: "yellow", advice: "dim" };

@@ -1,11 +1,11 @@
 /** Settings and versions that differ between nodes. */
 import { type NodeReport, keyOf } from "../../api/node_status.ts";
 import type { Examination } from "../examination.ts";
-import type { Finding, Severity } from "../finding.ts";
-import { restartCommandWith } from "../fixes.ts";
+import type { Finding, Fix, Severity } from "../finding.ts";
+import { restartWith } from "../fixes.ts";
 import { featuresBetween } from "../../wire/level.ts";
 import { nodesText } from "../../lib/phrases.ts";
-import { type Hint, proa } from "../../lib/errors.ts";
+import { proa } from "../../lib/errors.ts";
 
 interface SharedSetting {
   readonly check: string;
@@ -17,7 +17,7 @@ interface SharedSetting {
   /** The consequence of the difference. */
   readonly consequence: string;
   /** The fix for a node that differs from the majority. */
-  readonly fix: (examination: Examination, outliers: { readonly id: number; readonly expected: string }) => Hint;
+  readonly fix: (examination: Examination, outliers: { readonly id: number; readonly expected: string }) => Fix;
 }
 
 const sharedSettings: readonly SharedSetting[] = [
@@ -27,7 +27,7 @@ const sharedSettings: readonly SharedSetting[] = [
     read: ({ transport }) => transport.kind,
     pluralName: "transports",
     consequence: "they cannot communicate",
-    fix: (examination, { id, expected }) => restartCommandWith(examination, id, { flags: ["--transport", expected] }),
+    fix: (examination, { id, expected }) => restartWith(examination, id, { flags: ["--transport", expected] }),
   },
   {
     check: "keys",
@@ -36,7 +36,7 @@ const sharedSettings: readonly SharedSetting[] = [
     pluralName: "cluster keys",
     consequence: "they cannot communicate",
     fix: (examination, { id, expected }) =>
-      restartCommandWith(examination, id, {
+      restartWith(examination, id, {
         // Only --insecure drops a recorded key, and it drops the TLS, audit, bind and transport settings too.
         flags:
           expected === "none"
@@ -51,7 +51,7 @@ const sharedSettings: readonly SharedSetting[] = [
     order: (a, b) => releaseOf(b).localeCompare(releaseOf(a), "en", { numeric: true }),
     pluralName: "versions",
     consequence: "an upgrade is not finished",
-    fix: (examination, { id }) => restartCommandWith(examination, id, { before: "INSTALL_THE_NEWER_BUILD" }),
+    fix: (examination, { id }) => restartWith(examination, id, { before: "INSTALL_THE_NEWER_BUILD" }),
   },
   {
     check: "settings",
@@ -63,7 +63,7 @@ const sharedSettings: readonly SharedSetting[] = [
     pluralName: "election timeouts",
     consequence: "the nodes with the shortest timeout start most elections",
     fix: (examination, { id, expected }) =>
-      restartCommandWith(examination, id, { flags: ["--election-timeout", expected.replace(" ", "")] }),
+      restartWith(examination, id, { flags: ["--election-timeout", expected.replace(" ", "")] }),
   },
 ];
 
@@ -95,7 +95,7 @@ export function agreementFindings(examination: Examination): readonly Finding[] 
           nodes,
           here: false,
           message,
-          command: fix(examination, { id: first.id, expected: usual[0] }),
+          ...fix(examination, { id: first.id, expected: usual[0] }),
         },
       ];
     },

@@ -42,8 +42,10 @@ export function certificateFindings(examination: Examination): readonly Finding[
       const subject = isNode
         ? `the certificate ${name} of ${nodesText(nodes)}`
         : `the CA ${name}, which ${nodesText(nodes)} trust${nodes.length === 1 ? "s" : ""},`;
-      if (isNode && isManaged)
-        return [expiryFinding(subject, { until, nodes, here: false, command: `${searchLog} LOG_OF_THE_NODE` })];
+      if (isNode && isManaged) {
+        const command = `${searchLog} LOG_OF_THE_NODE`;
+        return [expiryFinding(subject, { until, nodes, here: false, command, runsOn: nodes })];
+      }
       const command = isNode
         ? [
             proa`cert node --servers`,
@@ -128,7 +130,7 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
 
 function expiryFinding(
   subject: string,
-  details: Pick<Finding, "nodes" | "here" | "command" | "runsElsewhere"> & { readonly until: number },
+  details: Pick<Finding, "nodes" | "here" | "command" | "runsElsewhere" | "runsOn"> & { readonly until: number },
 ): Finding {
   const { until, ...rest } = details;
   const remainingMs = until - Date.now();

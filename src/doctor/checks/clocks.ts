@@ -31,7 +31,8 @@ export function clockFindings({ machines, here }: Examination): readonly Finding
     const subject = nodes.length === 0 ? "this machine" : nodesText(nodes);
     const message = `the clock of ${subject} is ${durationText(Math.abs(skewMs), "rounded")} ${skewMs > 0 ? "ahead of" : "behind"} the others: log timestamps are wrong, and certificates, tokens and reads by time may be rejected`;
     const isLocal = nodes.length === 0 || group.every(({ machine }) => machine !== null && machine === here);
-    return { severity: "warning", check: "clocks", nodes, here: isLocal, message, command: "timedatectl set-ntp true" };
+    const command = "timedatectl set-ntp true";
+    return { severity: "warning", check: "clocks", nodes, here: isLocal, message, command, runsOn: nodes };
   });
 }
 

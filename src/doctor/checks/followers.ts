@@ -41,5 +41,5 @@ function stuckFinding({ id, state }: PeerReport, reports: Examination["reports"]
   }
   const reason = reports.find(({ node_id }) => node_id === id)?.unreadable ?? "the next entry";
   const command = [proa`node stop --data DIRECTORY`, ", then restart it with --existing and the build of the others"];
-  return [{ ...common, check: "versions", message: `${common.message}: ${reason}`, command }];
+  return [{ ...common, check: "versions", message: `${common.message}: ${reason}`, command, runsOn: [id] }];
 }

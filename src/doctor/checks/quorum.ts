@@ -4,15 +4,15 @@ import { type Hint, proa, type ProaError } from "../../lib/errors.ts";
 import { type NodeRow, recoveredText, stallOf } from "../../api/cluster_view.ts";
 import { spacesText } from "../../api/status_notes.ts";
 import { type Examination, isReplica } from "../examination.ts";
-import type { Finding } from "../finding.ts";
+import type { Finding, Fix } from "../finding.ts";
 import {
   kernelLogCommand,
   processCommand,
+  recoverCommand,
   restartCommandWith,
   startCommand,
   stopOldNodeCommand,
   unusedId,
-  inSequence,
 } from "../fixes.ts";
 import { durationText } from "../../lib/duration.ts";
 import { joinCommand } from "../../lib/shell_quote.ts";
@@ -39,7 +39,7 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
   const { quorum, voters, voters_active: active } = view;
   const nodes = missing.map(({ id }) => id);
   const reasons = missing.map((node) => `node ${node.id} ${reasonOf(examination, node)}`).join("; ");
-  const command = fixForMissing(examination, missing);
+  const fix = fixForMissing(examination, missing);
   const follower = examination.isDemo
     ? undefined
     : examination.reports.find(({ leader }) => nodes.includes(leader ?? 0));
@@ -51,12 +51,12 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
   }
   if (spare < 0) {
     const message = `no quorum: ${active} of ${voters} voters are active, and ${quorum} are needed to read and write; ${reasons}`;
-    return [{ ...common, severity: "critical", nodes, message, command }, ...recoveryAdvice(examination, missing)];
+    return [{ ...common, severity: "critical", nodes, message, ...fix }, ...recoveryAdvice(examination, missing)];
   }
   const waiting = examination.reports.filter(({ refill }) => refill !== undefined).map(({ node_id: id }) => id);
   if (view.leader === null && waiting.length > 0 && missing.length > 0) {
     const message = `no leader: node ${waiting.join(" and node ")} cannot vote yet, and ${reasons}`;
-    return [{ ...common, severity: "critical", nodes, message, command }];
+    return [{ ...common, severity: "critical", nodes, message, ...fix }];
   }
   if (view.leader === null && waiting.length > 0) return []; // the alarms of those nodes are the cause
   if (view.leader === null) {
@@ -66,7 +66,7 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
   }
   if (missing.length > 0) {
     const next = spare === 0 ? "one more failure stops the cluster" : `${spare} more may fail`;
-    return [{ ...common, severity: "warning", nodes, message: `${reasons}; ${next}`, command }];
+    return [{ ...common, severity: "warning", nodes, message: `${reasons}; ${next}`, ...fix }];
   }
   return voters < 3 ? [tooFewVotersFinding(examination)] : [];
 }
@@ -77,10 +77,15 @@ function recoveryAdvice(examination: Examination, missing: readonly NodeRow[]): 
     node.state !== "unreachable" || tlsErrorOf(examination, node) !== undefined;
   if (examination.isDemo || wasRecovered(examination) || missing.every(mayRun)) return [];
   const message =
-    "only if the majority is lost permanently, create a new cluster from a surviving node, which may lose writes; run this on its host";
+    "only if the majority is lost permanently, create a new cluster from a surviving node, which may lose writes";
   return [
-    { ...common, severity: "advice", nodes: [], message, command: inSequence([proa`node stop`, proa`node recover`]) },
+    { ...common, severity: "advice", nodes: [], message, command: recoverCommand, runsOn: soleSurvivor(examination) },
   ];
+}
+
+/** Among several survivors the operator must choose, as docs/operating/recovery.md describes. */
+function soleSurvivor({ reports }: Examination): readonly number[] {
+  return reports.length === 1 ? reports.map(({ node_id }) => node_id) : [];
 }
 
 /** Whether a recovered node runs beside this cluster. Its old nodes must then be stopped, not repaired. */
@@ -131,7 +136,8 @@ function isMissing(state: NodeRow["state"]): boolean {
 }
 
 function reasonOf(examination: Examination, node: NodeRow): string {
-  const [{ silent }, { state, service }] = [examination, node];
+  const { silent } = examination;
+  const { state, service } = node;
   const tlsError = tlsErrorOf(examination, node);
   if (tlsError !== undefined) return `runs, but fails the TLS handshake (${tlsError.message})`;
   const stall = state === "stalled" ? stallOf(node.id, examination.reports) : null;
@@ -148,25 +154,37 @@ function missingLearnerFinding(examination: Examination, node: NodeRow): Finding
   const names = examination.spaces.filter(({ voters }) => voters.includes(node.id)).map(({ name }) => name);
   const role = names.length === 0 ? "does not vote" : `votes only in ${spacesText(names)}`;
   const message = `node ${node.id}, which ${role}, ${reasonOf(examination, node)}`;
-  return { ...common, severity: "warning", nodes: [node.id], message, command: fixForMissing(examination, [node]) };
+  return { ...common, severity: "warning", nodes: [node.id], message, ...fixForMissing(examination, [node]) };
 }
 
-function fixForMissing(examination: Examination, nodes: readonly NodeRow[]): Hint {
-  if (wasRecovered(examination)) return stopOldNodeCommand;
+function fixForMissing(examination: Examination, nodes: readonly NodeRow[]): Fix {
+  const { reports, silent, view } = examination;
+  if (wasRecovered(examination)) {
+    const old = view.nodes.filter((node) => recoveredText(node, silent) === null);
+    return { command: stopOldNodeCommand, runsOn: idsOf(old) };
+  }
   const missing = nodes.filter(({ state }) => state !== "stalled");
-  if (missing.length === 0) return kernelLogCommand;
+  if (missing.length === 0) return { command: kernelLogCommand, runsOn: idsOf(nodes) };
   const untrusted = missing.find((node) => tlsErrorOf(examination, node) !== undefined);
-  if (untrusted !== undefined) return proa`cert show ${untrusted.service}`;
+  if (untrusted !== undefined) return { command: proa`cert show ${untrusted.service}` };
   const areAllCutOff = missing.every(({ state }) => state === "cut_off");
-  if (examination.isDemo)
-    return areAllCutOff || missing.some((node) => isUnresponsive(examination, node)) ? proa`demo heal` : proa`demo up`;
+  if (examination.isDemo) {
+    const isFaultInjected = areAllCutOff || missing.some((node) => isUnresponsive(examination, node));
+    return { command: isFaultInjected ? proa`demo heal` : proa`demo up` };
+  }
   const [first] = missing;
-  if (missing.every(({ state }) => state === "replicating")) return probeCommand(first?.service);
-  const unreachable = missing.filter(({ state }) => state === "unreachable").map(({ service }) => service);
-  const failures = examination.silent.filter(({ endpoint }) => unreachable.includes(endpoint));
-  if (!areAllCutOff) return fixForSilent(examination, failures);
-  const server = examination.reports[0]?.servers.find(({ id }) => id === first?.id);
-  return probeCommand(server?.replicate); // run on the leader's machine
+  if (missing.every(({ state }) => state === "replicating")) return { command: probeCommand(first?.service) };
+  if (areAllCutOff) {
+    const server = reports[0]?.servers.find(({ id }) => id === first?.id);
+    return { command: probeCommand(server?.replicate), runsOn: view.leader === null ? [] : [view.leader] };
+  }
+  const unreachable = missing.filter(({ state }) => state === "unreachable");
+  const failures = silent.filter(({ endpoint }) => unreachable.some(({ service }) => service === endpoint));
+  return { command: fixForSilent(examination, failures), runsOn: idsOf(unreachable) };
+}
+
+function idsOf(nodes: readonly NodeRow[]): readonly number[] {
+  return nodes.map(({ id }) => id);
 }
 
 /** The host of a stopped node refuses connections. After a timeout, the process may run and wait for its disk. */

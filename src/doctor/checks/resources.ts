@@ -2,7 +2,7 @@
 import { stallOf } from "../../api/cluster_view.ts";
 import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { restartCommandWith } from "../fixes.ts";
+import { restartWith } from "../fixes.ts";
 import { forShell, quoteLine } from "../../lib/shell_quote.ts";
 import { sizeText } from "../../lib/size.ts";
 import { nodesText } from "../../lib/phrases.ts";
@@ -76,7 +76,7 @@ function fileFindings({ nodes, here, machine, text }: MachineGroup): readonly Fi
     const message = `${text} ${problem.is_value === true ? "cannot read some values" : "cannot use a file that it needs"}: ${problem.message}`;
     // Compatibility (0.6.0): nodes send only the text of the hint.
     const command = problem.hint_parts ?? (problem.hint === null ? repair : releasedHintParts(problem.hint));
-    return { severity: "warning", check: "files", nodes, here, message, command };
+    return { severity: "warning", check: "files", nodes, here, message, command, runsOn: nodes };
   });
 }
 
@@ -87,8 +87,8 @@ function isSlow([, { sync_ms: syncMs }]: NodeMachine): boolean {
 function slowDiskFinding(examination: Examination, { nodes, here, text }: MachineGroup): Finding {
   const times = nodes.map((id) => examination.machines.get(id)?.sync_ms ?? 0);
   const message = `the disk of ${text} is slow: ${Math.round(Math.max(...times))} ms per fsync, and every write waits for one`;
-  const command = restartCommandWith(examination, nodes[0] ?? 0, { moveTo: "DIRECTORY_ON_A_FASTER_DISK" });
-  return { severity: "warning", check: "fsync", nodes, here, message, command };
+  const fix = restartWith(examination, nodes[0] ?? 0, { moveTo: "DIRECTORY_ON_A_FASTER_DISK" });
+  return { severity: "warning", check: "fsync", nodes, here, message, ...fix };
 }
 
 /** A file system that is nearly out of bytes or inodes. */
@@ -116,7 +116,8 @@ function fullDiskFindings(examination: Examination, { nodes, here, machine, text
   return shortagesOf(examination, [nodes[0] ?? 0, machine]).map((shortage) => {
     const { path, free } = shortage;
     const message = `the disk of ${text} has ${free} free${isSubdirectory(path, machine) ? ` for ${path}` : ""}: writes are rejected when it is nearly full`;
-    return { severity: "warning", check: "disk_space", nodes, here, message, command: usageCommand(shortage, machine) };
+    const command = usageCommand(shortage, machine);
+    return { severity: "warning", check: "disk_space", nodes, here, message, command, runsOn: nodes.slice(0, 1) };
   });
 }
 
@@ -146,8 +147,8 @@ function budgetFindings(examination: Examination, [id, { work }]: NodeMachine): 
   const message =
     `large requests waited for memory on node ${id}, whose budget is ${sizeText(work.limit_bytes)}, and ${client} took ` +
     `${percent}% of what was used in the last 5 to 10 minutes: send fewer large requests at once, or raise the memory limit`;
-  const command = restartCommandWith(examination, id, { flags: ["--memory-limit", "SIZE"] });
-  return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, command }];
+  const fix = restartWith(examination, id, { flags: ["--memory-limit", "SIZE"] });
+  return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, ...fix }];
 }
 
 function openItemFindings(examination: Examination, [id, { work }]: NodeMachine): readonly Finding[] {
@@ -156,8 +157,8 @@ function openItemFindings(examination: Examination, [id, { work }]: NodeMachine)
   const message =
     `connections, streams and watches take ${percent}% of their memory on node ${id}, and further ones are refused at the ` +
     "limit: close those that are unused, or raise the memory limit";
-  const command = restartCommandWith(examination, id, { flags: ["--memory-limit", "SIZE"] });
-  return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, command }];
+  const fix = restartWith(examination, id, { flags: ["--memory-limit", "SIZE"] });
+  return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, ...fix }];
 }
 
 function lacksDescriptors([, { descriptors }]: NodeMachine): boolean {
@@ -168,6 +169,6 @@ function lacksDescriptors([, { descriptors }]: NodeMachine): boolean {
 function descriptorsFinding(examination: Examination, { nodes, here, machine, text }: MachineGroup): Finding {
   const [open, max] = [machine.descriptors?.open ?? 0, machine.descriptors?.max ?? 0];
   const message = `${text} uses ${open} of ${max} file descriptors: further clients are rejected at the limit`;
-  const command = restartCommandWith(examination, nodes[0] ?? 0, { before: "ulimit -n 65536" });
-  return { severity: "warning", check: "descriptors", nodes, here, message, command };
+  const fix = restartWith(examination, nodes[0] ?? 0, { before: "ulimit -n 65536" });
+  return { severity: "warning", check: "descriptors", nodes, here, message, ...fix };
 }

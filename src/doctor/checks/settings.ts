@@ -1,10 +1,10 @@
 /** Settings that can lose or expose data. Local demos are exempt. */
 import type { Examination, MachineReport } from "../examination.ts";
-import type { Finding } from "../finding.ts";
-import { inSequence, restartCommandWith } from "../fixes.ts";
+import type { Finding, Fix } from "../finding.ts";
+import { inSequence, restartWith } from "../fixes.ts";
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import { nodesText } from "../../lib/phrases.ts";
-import { type Hint, proa } from "../../lib/errors.ts";
+import { proa } from "../../lib/errors.ts";
 
 /** File systems that lose all data when the machine stops. */
 const memoryFileSystems = new Set(["tmpfs", "ramfs"]);
@@ -14,7 +14,7 @@ const networkFileSystems = new Set(["nfs", "cifs", "smb", "smb2", "9p"]);
 interface Rule {
   readonly applies: (node: StartedNode, examination: Examination) => boolean;
   readonly describe: (nodes: string) => string;
-  readonly fix: (examination: Examination, id: number) => Hint;
+  readonly fix: (examination: Examination, id: number) => Fix;
 }
 
 interface StartedNode {
@@ -28,14 +28,16 @@ const rules: readonly Rule[] = [
     applies: ({ id }, { reports }) => reports.some((node) => node.node_id === id && node.accepts_strangers === true),
     describe: (nodes) =>
       `anyone who can reach the peer port of ${nodes} can read and change all data: it has neither certificates nor a cluster key`,
-    fix: () =>
-      "openssl rand -hex 32 > cluster.key, then restart all nodes with --existing and PROA_CLUSTER_KEY_FILE=cluster.key",
+    fix: () => ({
+      command:
+        "openssl rand -hex 32 > cluster.key, then restart all nodes with --existing and PROA_CLUSTER_KEY_FILE=cluster.key",
+    }),
   },
   {
     applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needs_certificate && hasUsers === false,
     describe: (nodes) =>
       `anyone who can reach the client port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
-    fix: () => inSequence([proa`user add root`, proa`auth enable`]),
+    fix: () => ({ command: inSequence([proa`user add root`, proa`auth enable`]) }),
   },
   {
     applies: ({ id, start }, { reports, view }) =>
@@ -44,30 +46,30 @@ const rules: readonly Rule[] = [
       reports.some(({ servers }) => servers.some((server) => server.id === id && isExposed(server.replicate))),
     describe: (nodes) => `${nodes} listens for peers on a loopback address, which other hosts cannot reach`,
     fix: (examination, id) =>
-      restartCommandWith(examination, id, { flags: ["--listen", "0.0.0.0", "--listen-client", "0.0.0.0"] }),
+      restartWith(examination, id, { flags: ["--listen", "0.0.0.0", "--listen-client", "0.0.0.0"] }),
   },
   {
     applies: ({ start }) => start.takes_faults && isExposed(start.service),
     describe: (nodes) => `${nodes} has fault injection enabled: --allow-faults is for tests`,
-    fix: (examination, id) => restartCommandWith(examination, id, { flags: [] }), // a restart does not inherit --allow-faults
+    fix: (examination, id) => restartWith(examination, id, { flags: [] }), // a restart does not inherit --allow-faults
   },
   {
     applies: ({ start, machine }) => !start.takes_faults && memoryFileSystems.has(machine.disk?.file_system ?? ""),
     describe: (nodes) =>
       `the data of ${nodes} is in memory (tmpfs): when the machine stops, acknowledged writes are gone`,
-    fix: (examination, id) => restartCommandWith(examination, id, { moveTo: "NEW_DIRECTORY" }),
+    fix: (examination, id) => restartWith(examination, id, { moveTo: "NEW_DIRECTORY" }),
   },
   {
     applies: ({ machine }) => networkFileSystems.has(machine.disk?.file_system ?? ""),
     describe: (nodes) => `the data of ${nodes} is on a network file system, whose locks and syncs cannot be relied on`,
-    fix: (examination, id) => restartCommandWith(examination, id, { moveTo: "NEW_LOCAL_DIRECTORY" }),
+    fix: (examination, id) => restartWith(examination, id, { moveTo: "NEW_LOCAL_DIRECTORY" }),
   },
   {
     applies: ({ id, start }, { roundTrips }) =>
       isExposed(start.replicate) && (roundTrips.get(id) ?? 0) > start.election_timeout_ms / 4, // on loopback it is only load
     describe: (nodes) => `the election timeout is too short for the latency to ${nodes}: it should be ten round trips`,
     fix: (examination, id) =>
-      restartCommandWith(examination, id, { flags: ["--election-timeout", "2s", "--heartbeat", "200ms"] }),
+      restartWith(examination, id, { flags: ["--election-timeout", "2s", "--heartbeat", "200ms"] }),
   },
 ];
 
@@ -88,7 +90,7 @@ export function settingFindings(examination: Examination): readonly Finding[] {
         nodes,
         here,
         message: describe(nodesText(nodes)),
-        command: fix(examination, first.id),
+        ...fix(examination, first.id),
       },
     ];
   });
