@@ -141,7 +141,11 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         if (quiet && mode === "table" && isNegativeAnswer(error, command)) process.exit(error.exit);
         const { explain } = await import("./client/error_hints.ts");
         const hasTypedEndpoints = globals.endpoints !== undefined;
-        throw await explain(error, { ...input, declared: command, context, isClient: isInContext, hasTypedEndpoints });
+        const failed = { ...input, declared: command, context, isClient: isInContext, hasTypedEndpoints };
+        const explained = await explain(error, failed);
+        stopTimer?.(); // the search for the hosts must not turn this failure into a timeout
+        const { withNamedHosts } = await import("./client/node_hosts.ts");
+        throw await withNamedHosts(explained, context);
       }
     }
     case "version":

@@ -9,6 +9,7 @@ import { type ReceivedEvent, CausalTimeline, readEventJson } from "../../src/eve
 import type { ProaError } from "../../src/lib/errors.ts";
 import { parseJson } from "../../src/lib/json.ts";
 import { sleep } from "../../src/lib/sleep.ts";
+import { hostsOf, withHostNames } from "../../src/lib/node_hosts.ts";
 
 /** How long an event is held back for events of other nodes that may have caused it. Milliseconds. */
 const holdMs = 250;
@@ -103,23 +104,27 @@ export class ClusterEvents {
   }
 
   private reportLoss(source: Source, text: string): void {
-    if (!source.isLost) this.notify(`node ${source.id} ${text}`);
+    if (!source.isLost) this.report(source, text);
     source.isLost = true;
+  }
+
+  private report(source: Source, text: string): void {
+    this.notify(withHostNames(`node ${source.id} ${text}`, hostsOf([source])));
   }
 
   /** Reads one response of a node, from its last event on. */
   private async request(source: Source, query: QueryInput<"GET /v1/events">): Promise<Failure | null> {
-    const { id, service, lastEventId } = source;
+    const { service, lastEventId } = source;
     const timeoutMs = Math.max(timeoutMsMin, (this.context.globals.timeoutMs ?? 0) / 2);
     const client = clientOf(this.context, { endpoints: [service], deadline: performance.now() + timeoutMs });
     const headers = lastEventId === undefined ? {} : { "last-event-id": lastEventId };
     let lastError: ProaError | null = null;
     const take = (body: ReadableStream<Uint8Array>): Promise<void> => {
-      if (source.isLost) this.notify(`node ${id} is reachable again`);
+      if (source.isLost) this.report(source, "is reachable again");
       source.isLost = false;
       return readServerEvents(body, ({ event, data }) => {
         if (event === "missed" && isGap(data))
-          this.notify(`node ${id} has already discarded some events before the next one`);
+          this.report(source, "has already discarded some events before the next one");
         else if (event === "message") this.add(source, data);
         else if (event === "error") lastError = parseServerError(new TextEncoder().encode(data), 200);
       });

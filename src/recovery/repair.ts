@@ -324,7 +324,7 @@ function noPeerHint({ directory }: RepairJob): Hint {
 function noQuorumError({ directory }: RepairJob, others: readonly NodeReport[]): ProaError {
   const waiting = others.filter(({ refill }) => refill !== undefined).map(({ node_id: id }) => id);
   const reason = `space ${defaultSpace} has no quorum without it`;
-  if (waiting.length === 0) return repairError(reason, "run proa node recover on the healthy node");
+  if (waiting.length === 0) return repairError(reason, "run proa node recover on the host of the healthy node");
   return repairError(`${reason}, because node ${waiting.join(" and node ")} may have lost writes too`, [
     "start any missing voter. Otherwise, give up the writes that no node has any more, on each node that waits: ",
     proa`node repair --accept-loss --data ${directory}`,

@@ -16,6 +16,7 @@ import { type Member, memberOf } from "./member.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
 import { SpareKeeper } from "./spares/spare_keeper.ts";
 import { createService, type Service, type ServiceOptions } from "./service_port.ts";
+import { withHostField } from "./host_field.ts";
 
 export interface Assembly {
   readonly config: NodeConfig;
@@ -64,12 +65,13 @@ export interface ListeningNode {
  */
 export function assembleNode(assembly: Assembly, running: Disposals): AssembledNode {
   const { config, ports, health, founding } = assembly;
-  const { clock, logger } = ports;
+  const { clock } = ports;
   const { autoCompaction } = config.limits;
   const transport = new GuardedTransport(ports.transport);
   running.defer(() => transport.close());
   const node = new Node(config, { ...ports, transport });
   running.defer(() => node.stop());
+  const logger = withHostField(ports.logger, () => node.servers);
   // The monitor must exist before the node's first turn.
   const monitor = new HealthMonitor(node, { ...health, transport, clock, logger, autoCompaction });
   node.health = monitor;
@@ -80,7 +82,7 @@ export function assembleNode(assembly: Assembly, running: Disposals): AssembledN
     node,
     member: memberOf(node),
     async listen(options) {
-      const listening = await openPorts(node, assembly, options, running);
+      const listening = await openPorts(node, { config, logger }, options, running);
       peers.resolve(listening.service.context.router.http);
       return listening;
     },
@@ -110,7 +112,7 @@ export function healthInMemory(cache: ValueCache, memoryLimitBytes: number): Ass
 
 async function openPorts(
   node: Node,
-  { config, ports: { logger } }: Assembly,
+  { config, logger }: Pick<Assembly, "config"> & Pick<Assembly["ports"], "logger">,
   { etcd: etcdPort, withAddresses, onServicePort, ...options }: ListenOptions,
   running: Disposals,
 ): Promise<ListeningNode> {

@@ -8,7 +8,7 @@ import { type Hint, proa, ProaError } from "../lib/errors.ts";
 export class OutOfServiceError extends ProaError {
   constructor({ kind, message }: Alarm) {
     super("STOPPING", `This node is out of service (alarm ${kind}): ${message}`, {
-      hint: "use another node, and run proa node repair --data DIR on this node",
+      hint: "use another node, and run proa node repair --data DIR on the host of this node",
     });
   }
 }

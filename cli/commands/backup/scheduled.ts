@@ -12,6 +12,9 @@ import { readText } from "../../input/text_file.ts";
 import type { RequestOf } from "../index.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { sizeText } from "../../../src/lib/size.ts";
+import { lookUpHosts } from "../../client/node_hosts.ts";
+import { stdoutIsTerminal } from "../../output/output.ts";
+import { noHosts, withHostNames } from "../../../src/lib/node_hosts.ts";
 
 export async function showStatus(_request: unknown, context: Context): Promise<void> {
   const status = await adminOf(context).backupStatus();
@@ -22,16 +25,18 @@ export async function showStatus(_request: unknown, context: Context): Promise<v
   const steps = (["written", "verified", "pruned"] as const).flatMap((step) =>
     run?.[step] === true ? [step] : run?.[step] === false ? [`not ${step}`] : [],
   );
+  // A backup to a directory is on the host of the node that has written it. Scripts get the id alone.
+  const hosts = stdoutIsTerminal() ? await lookUpHosts(context) : noHosts;
   const rows = {
     state,
     to,
     schedule: intervalMs === null ? null : `every ${durationText(intervalMs)}, keeping ${kept.join(", ")}`,
     encrypted: recipients.length === 0 ? null : `to ${recipients.join(", ")}`,
     run: run && `${run.at}: ${steps.join(", ")}`,
-    last: last && `${last.at}, ${sizeText(last.bytes)}, by node ${last.node}`,
+    last: last && `${last.at}, ${sizeText(last.bytes)}, by ${withHostNames(`node ${last.node}`, hosts)}`,
     file: last?.address ?? null,
-    error,
-    warning,
+    error: error && withHostNames(error, hosts),
+    warning: warning && withHostNames(warning, hosts),
     unpruned: status.unpruned ?? null,
   };
   context.output.result(status, () => fieldLines(Object.entries(rows), 8));

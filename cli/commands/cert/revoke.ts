@@ -33,6 +33,7 @@ import {
 } from "../../../src/service/access/certificate_lookup.ts";
 import { x509Cryptography } from "../../../src/service/join/cryptography.ts";
 import { failOnOldNode } from "./old_node.ts";
+import { lookUpHosts, withKnownHosts } from "../../client/node_hosts.ts";
 
 interface Target {
   readonly request: Json<"certificateRevocation">;
@@ -63,13 +64,15 @@ export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, con
   const { output } = context;
   const { request, description } = await targetOf(certificate, context);
   await confirmAtTerminal({ yes }, output, () => Promise.resolve(`Revoke ${description} permanently?`));
+  await lookUpHosts(context); // the revocation may end the credentials of this command
   const revoked = await adminOf(context).revokeCertificate(request).catch(failOnOldNode(revoking));
   const { serial, name, node } = revoked;
   output.confirmation(revoked, `ok revoked ${label(serial, name)}`);
   if (name === null) warn(unlistedWarning(certificate, revoked));
   for (const hint of remainingAccessHints(revoked)) warn(connectedText(hint, context));
   if (node === null) return;
-  output.note(`node ${node} replaces the certificate and key of root on its host; exported copies stay revoked`);
+  const effect = `node ${node} replaces the certificate and key of root on its host; exported copies stay revoked`;
+  output.note(withKnownHosts(effect, context));
   await awaitReplacement(serial, context);
 }
 

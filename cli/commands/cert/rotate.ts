@@ -13,6 +13,7 @@ import { Admin } from "../../../src/client/admin.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 import { failOnOldNode } from "./old_node.ts";
 import { rotationCommand } from "../../../src/lib/rotation_advice.ts";
+import { rememberHosts, withKnownHosts } from "../../client/node_hosts.ts";
 
 type CaStatus = Json<"caStatus">;
 
@@ -33,7 +34,8 @@ const wayBack =
 export async function rotate({ overlap = 0, force, yes }: RequestOf<"cert rotate">, context: Context): Promise<void> {
   const { output, globals } = context;
   const before = await adminOf(context).ca().catch(failOnOldNode("rotate the CA"));
-  const { transport } = await adminOf(context).status();
+  const { transport, servers } = await adminOf(context).status();
+  rememberHosts([{ servers }], context);
   const features = { hasUsers: (await adminOf(context).auth()).enabled, hasClusterKey: transport.key !== null };
   const replace = (before.previous ?? before).fingerprint;
   const question =
@@ -77,11 +79,12 @@ export async function rotate({ overlap = 0, force, yes }: RequestOf<"cert rotate
     }
     failure = null;
     if (performance.now() > noteAt && status.waiting_for.length > 0) {
-      output.note(`waiting for ${nodesText(status.waiting_for)}`);
+      output.note(withKnownHosts(`waiting for ${nodesText(status.waiting_for)}`, context));
       noteAt = Infinity;
     }
   }
-  for (const id of status.waiting_for) output.note(`node ${id} is left out unless it returns during the overlap`);
+  for (const id of status.waiting_for)
+    output.note(withKnownHosts(`node ${id} is left out unless it returns during the overlap`, context));
   report(status, features, context);
 }
 
@@ -112,7 +115,8 @@ function noteEffects({ previous, missed_by: missing }: CaStatus, features: Clust
     "clients on other machines need the new CA and new certificates; on a host, run: proa context export --for USER",
   );
   output.note("without --for, the file holds the credentials of root");
-  if (missing.length > 0) output.note(`${nodesText(missing)} missed the rotation: ${wayBack}`);
+  if (missing.length > 0)
+    output.note(withKnownHosts(`${nodesText(missing)} missed the rotation: ${wayBack}`, { output }));
   if (features.hasClusterKey)
     output.note(
       "proa: warning: the cluster key stays valid; to replace it too, stop all nodes and give them a new key file",

@@ -19,6 +19,9 @@ import { usageError } from "../../parser/usage_error.ts";
 import { memberList } from "../../parser/values.ts";
 import type { RequestOf } from "../index.ts";
 import { rotationCommand } from "../../../src/lib/rotation_advice.ts";
+import { rememberHosts, withKnownHosts } from "../../client/node_hosts.ts";
+import type { MemberAddresses } from "../../../src/lib/node_hosts.ts";
+import type { NodeReport } from "../../../src/api/node_status.ts";
 
 type Change = Json<"memberChangeResult">;
 
@@ -62,18 +65,20 @@ export async function add(
     if (learner) return printChange(context, added, `node ${id} added as a learner`);
   }
   const promoted = await promoteOnce(id, false, context).catch((error: unknown) => {
-    throw error instanceof ProaError && error.applied === "no" ? notPromotedError(id, error, context) : error;
+    throw error instanceof ProaError && error.applied === "no" ? notPromotedError(add, error, context) : error;
   });
   printChange(context, promoted, `node ${id} votes   ${changeText(promoted)}`);
 }
 
 /** The error for a node that was added as a learner but not promoted. */
-function notPromotedError(id: number, error: ProaError, context: Context): ProaError {
+function notPromotedError(member: MemberAddresses, error: ProaError, context: Context): ProaError {
+  const { id } = member;
+  const host = rememberHosts([{ servers: [member] }], context).get(id);
   const reason = error.code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : error.message;
   return error.with({
     message: `Cannot promote learner ${id} yet: ${reason}`,
     hint: [
-      `start it with proa node start --id ${id} --join ${endpointsOf(context).join(",")} --data n${id}, then: `,
+      `start it ${host === undefined ? "" : `on ${host} `}with proa node start --id ${id} --join ${endpointsOf(context).join(",")} --data n${id}, then: `,
       proa`cluster promote ${id} --timeout 1m`,
     ],
     applied: "yes",
@@ -96,7 +101,7 @@ export async function remove(
 ): Promise<void> {
   const id = await adminOf(context).idOf(member);
   if (!plan) await confirmRemoval(() => adminOf(context).removeMember(id, { plan: true }), yes, context);
-  const isBeingUpgraded = await hasOldLevel(context);
+  const isBeingUpgraded = hasOldLevel(await statusBeforeRemoval(context));
   const change = await adminOf(context).removeMember(id, { plan });
   if (plan) showPlan(change, context);
   else printChange(context, change, `node ${id} removed permanently   ${changeText(change)}`);
@@ -123,7 +128,7 @@ export async function setVoters(
       context,
     );
   if (!plan) await confirmRemoval(() => apply(true), yes, context);
-  const isBeingUpgraded = await hasOldLevel(context);
+  const isBeingUpgraded = hasOldLevel(await statusBeforeRemoval(context));
   const change = await apply(plan);
   const removed = removedIn(change);
   const removal = removed.length === 0 ? "" : `   ${nodesText(removed)} removed permanently`;
@@ -131,7 +136,7 @@ export async function setVoters(
   else printChange(context, change, changeText(change) + removal);
   // Scripts compare the whole output of a dry run, whose JSON has the field `removed`.
   if (plan && removed.length > 0 && stdoutIsTerminal())
-    context.output.note(`${nodesText(removed)} would be removed permanently`);
+    context.output.note(withKnownHosts(`${nodesText(removed)} would be removed permanently`, context));
   warnIfUnverified(change, isBeingUpgraded, context);
   const { learners } = change.after;
   if (!plan && !change.changed && learners.length > 0)
@@ -154,6 +159,7 @@ async function confirmRemoval(planned: () => Promise<Change>, yes: boolean, cont
   const removesMost = 2 * before.voters.filter((id) => removed.includes(id)).length > before.voters.length;
   if (isTyped ? removed.length === 0 : !removesMost) return;
   const { servers } = await adminOf(context).members();
+  rememberHosts([{ servers }], context);
   const names = removed.map((id) => {
     const server = servers.find((each) => each.id === id);
     return `node ${id}${server === undefined ? "" : ` (${server.name ?? server.service})`}`;
@@ -167,27 +173,34 @@ function removedIn({ before, after }: Change): readonly number[] {
   return [...before.voters, ...before.learners].filter((id) => !kept.includes(id));
 }
 
+/** Afterwards, no node knows the host of a removed member. */
+async function statusBeforeRemoval(context: Context): Promise<NodeReport> {
+  const status = await adminOf(context).status();
+  rememberHosts([status], context);
+  return status;
+}
+
 /** Compatibility (0.4.0): a leader neither verifies the remaining members, nor reports that. */
-async function hasOldLevel(context: Context): Promise<boolean> {
-  return ((await adminOf(context).status()).level?.agreed ?? Infinity) < featureLevels.copies;
+function hasOldLevel({ level }: NodeReport): boolean {
+  return (level?.agreed ?? Infinity) < featureLevels.copies;
 }
 
 function warnIfUnverified(change: Change, isBeingUpgraded: boolean, context: Context): void {
   const removed = removedIn(change);
-  if (change.recent_scrubs !== undefined) context.output.note(recentScrubsText(change.recent_scrubs));
+  if (change.recent_scrubs !== undefined)
+    context.output.note(withKnownHosts(recentScrubsText(change.recent_scrubs), context));
   if (removed.length === 0 || (change.unverified === undefined && !isBeingUpgraded)) return;
   const problem =
     change.unverified === undefined
       ? `below feature level ${featureLevels.copies}, the remaining nodes may not have been verified`
       : unverifiedText(change.unverified);
-  const risk = `${nodesText(removed)} may have the only intact copy of a value`;
+  const risk = withKnownHosts(`${problem}, so ${nodesText(removed)} may have the only intact copy of a value`, context);
   // Another scrub would read the same cache.
   if (change.unverified?.every(({ reads_cache }) => reads_cache === true) === true)
-    return context.output.note(`proa: warning: ${problem}, so ${risk}; keep the removed data, or save a backup`);
+    return context.output.note(`proa: warning: ${risk}; keep the removed data, or save a backup`);
   const advice = change.changed ? "keep the removed data until this command succeeds" : "first run";
   // JSON has the field `unverified`. With --quiet, nothing else would tell a script's author of the risk.
-  if (context.output.mode === "table")
-    warn(connectedText([`${problem}, so ${risk}; ${advice}: `, proa`doctor --scrub`], context));
+  if (context.output.mode === "table") warn(connectedText([`${risk}; ${advice}: `, proa`doctor --scrub`], context));
 }
 
 function votersIn(ids: string): readonly MemberReference[] {
@@ -222,7 +235,7 @@ function unlessDone(
 }
 
 function printChange(context: Context, change: Change, text: string): void {
-  context.output.confirmation(change, text);
+  context.output.confirmation(change, stdoutIsTerminal() ? withKnownHosts(text, context) : text); // scripts compare the line
   if (change.needs_ca_rotation === true)
     noteCommand(
       ["a removed host keeps the CA key, and with it full access, until you rotate the CA: ", rotationCommand()],

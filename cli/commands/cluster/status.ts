@@ -14,6 +14,8 @@ import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { byCause, inactiveSettingsOf, inactiveText } from "../../../src/api/status_notes.ts";
 import { cachedScrubsText, lastScrubsText } from "../../../src/api/scrub_text.ts";
+import { rememberHosts } from "../../client/node_hosts.ts";
+import { type NodeHosts, withHostNames } from "../../../src/lib/node_hosts.ts";
 
 export async function status(request: RequestOf<"cluster status">, context: Context): Promise<void> {
   if (request.watch !== undefined) {
@@ -23,10 +25,12 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
   const surveyResult = await surveyCluster(context);
   const { view, authority } = assessHealth(surveyResult, context.globals.space ?? undefined);
   if (view.health === "unreachable") throw unreachableError(surveyResult, request.check);
-  context.output.result(view, () => statusText(view, context.output, authority?.members.learners));
-  printNotes(view, context.output);
+  const hosts = rememberHosts(surveyResult.reports, context);
+  const shown = withNamedNodes(view, hosts);
+  context.output.result(view, () => statusText(shown, context.output, authority?.members.learners));
+  printNotes(shown, context.output);
   const cachedScrubs = cachedScrubsText(view.nodes);
-  if (cachedScrubs !== null) context.output.note(`note: ${cachedScrubs}`);
+  if (cachedScrubs !== null) context.output.note(`note: ${withHostNames(cachedScrubs, hosts)}`);
   if (isShortTimeout(context.globals.timeoutMs) && surveyResult.silent.some(({ cause }) => cause === "timeout"))
     context.output.note("the timeout was too short to get a response from every node");
   if (request.check && view.health !== "healthy") {
@@ -34,6 +38,11 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
       hint: ["run ", proa`doctor`, " for causes and fixes"],
     });
   }
+}
+
+function withNamedNodes(view: ClusterView, hosts: NodeHosts): ClusterView {
+  const named = (sentence: string): string => withHostNames(sentence, hosts);
+  return { ...view, problems: view.problems.map(named), notes: view.notes?.map(named) ?? [] };
 }
 
 /** On stderr, because scripts take each further line of stdout for a node. */
@@ -50,7 +59,8 @@ export async function noteInactiveSettings(names: readonly string[], context: Co
   });
   const space = context.globals.space ?? "default";
   const inactive = inactiveSettingsOf(reports).filter((each) => each.space === space && names.includes(each.name));
-  for (const group of byCause(inactive)) context.output.note(`note: ${inactiveText(group)}`);
+  const hosts = rememberHosts(reports, context);
+  for (const group of byCause(inactive)) context.output.note(`note: ${withHostNames(inactiveText(group), hosts)}`);
 }
 
 /** The human-readable status: one line for the cluster, one per node, and one per problem. */
@@ -95,12 +105,11 @@ async function watch(intervalMs: number, context: Context): Promise<never> {
     // Without a response there is no node to which a refused certificate could be attributed.
     const refusals = surveyResult.silent.flatMap(({ rejection }) => rejection?.message ?? []);
     const view = seen.health === "unreachable" ? { ...seen, problems: [...seen.problems, ...refusals] } : seen;
+    const shown = withNamedNodes(view, rememberHosts(surveyResult.reports, context));
+    const text = statusText(shown, context.output, authority?.members.learners);
     if (context.output.mode !== "table") out(jsonLine(view));
-    else
-      out(
-        `${redraws ? clearScreen : ""}${statusText(view, context.output, authority?.members.learners)}${redraws ? "" : "\n"}`,
-      );
-    if (redraws) printNotes(view, context.output);
+    else out(redraws ? `${clearScreen}${text}` : `${text}\n`);
+    if (redraws) printNotes(shown, context.output);
     await sleep(Math.max(0, intervalMs - (performance.now() - startedAt)));
   }
 }

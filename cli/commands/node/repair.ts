@@ -20,6 +20,7 @@ import { verifiedProcess } from "./subcommands.ts";
 import { configFlagOf } from "../../config/config_file.ts";
 import type { RequestOf } from "../index.ts";
 import { connectToPeers } from "./repair_connection.ts";
+import { rememberHosts } from "../../client/node_hosts.ts";
 
 const stopTimeoutMs = 15_000;
 
@@ -34,7 +35,11 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
     const access = clusterAccessOf(context);
     return {
       ...access,
-      survey: async (space) => (await survey(access.clientFor(space), endpointsOf(context))).reports,
+      async survey(space) {
+        const { reports } = await survey(access.clientFor(space), endpointsOf(context));
+        rememberHosts(reports, given); // for the errors that name other nodes
+        return reports;
+      },
     };
   };
   if (flags.acceptLoss) {
