@@ -10,8 +10,10 @@
  * | one group and its requests | `group.ts`, `requests.ts`, `outcomes.ts`, `rejections.ts` |
  * | writes | `writes.ts`, `admission.ts`, `batcher.ts`, `waiters.ts`, `applier.ts` |
  * | reads | `reads.ts`, `read_queue.ts` |
- * | membership and leadership transfer | `membership_changes.ts`, `membership.ts`, `transfers.ts` |
- * | snapshots and log retention | `snapshotter.ts`, `snapshot_readers.ts`, `snapshot_slots.ts`, `log_sampler.ts` |
+ * | membership and leadership transfer | `membership_changes.ts`, `membership.ts`, `voter_check.ts`, `transfers.ts` |
+ * | snapshots | `snapshotter.ts`, `snapshot_readers.ts`, `snapshot_slots.ts`, `rescue_snapshot.ts` |
+ * | log retention | `trailing_log.ts`, `log_sampler.ts` |
+ * | replicas that are starting, are corrupt, or may have forgotten entries | `catch_up.ts`, `repair.ts`, `refill.ts` |
  * | monitoring | `status.ts`, `group_metrics.ts` |
  */
 export type { CatchUpState } from "./catch_up.ts";

@@ -1,7 +1,7 @@
 /**
  * The Raft core. Section numbers (§) refer to the paper. Additional rules are cited as P1, E4 or M13 (for durability,
  * elections, membership, …): docs/internals/correctness.md states each, and test/rule_index.ts names its tests.
- * docs/internals/architecture.md is the map of all folders.
+ * docs/internals/architecture.md gives an order in which to read these files, and the map of all folders.
  *
  * {@link Raft} is a state machine driven by inputs: peer messages (`step`), time (`tick`), proposals, reads, and
  * notifications that writes are durable (`persisted`) or entries are applied. It performs no I/O. `ready()` returns the
@@ -14,16 +14,17 @@
  * | roles: state, transitions (figure 4), timers | `roles.ts`, `transitions.ts`, `follower.ts`, `leader.ts` |
  * | inputs, the term rule (§5.1), output | `raft.ts`, `message.ts`, `ready.ts` |
  * | elections (§5.2): candidate, voter, timeouts | `election.ts`, `request_vote.ts`, `adaptive_timeouts.ts` |
- * | heartbeats and the quorum check | `heartbeats.ts` |
+ * | heartbeats and the quorum check; idle groups | `heartbeats.ts`, `quiescence.ts` |
  * | log replication (§5.3): proposal, sender, receiver | `proposals.ts`, `replication.ts`, `append_entries.ts` |
  * | follower progress: nextIndex, matchIndex, appends in flight | `progress.ts`, `inflights.ts` |
  * | commitment (§5.4.2) | `commitment.ts`, `quorum.ts` |
  * | the log: its tail in memory, truncation, terms | `log.ts`, `term_runs.ts`, `log_order.ts` |
  * | log compaction (§7) | `log_compaction.ts` |
  * | snapshot transfer (§7): the sender, the receiver | `send_snapshot.ts`, `chunk_window.ts`, `install_snapshot.ts` |
- * | membership changes (thesis §4) | `membership.ts`, `membership_change.ts`, `membership_history.ts` |
+ * | membership changes (thesis §4) | `membership.ts`, `membership_change.ts`, `membership_history.ts`, `membership_events.ts` |
  * | binding of voters to data directories | `directories.ts` |
  * | nodes that may have forgotten entries or votes | `commit_floor.ts` |
+ * | replicas with corrupt values or entries | `repair.ts` |
  * | reads without the log (thesis §6.4) | `read_index.ts`, `read_rounds.ts`, `lease.ts` |
  * | leadership transfer (thesis §3.10) | `leadership_transfer.ts` |
  * | invariants | `invariants.ts` |
@@ -50,8 +51,12 @@
  *   to its data directory and does not count on any other.
  * - **Durability**: `RaftState.send` decides what waits for the disk. Followers may have an entry on disk before the
  *   leader does.
- * - **Forgetting**: a node with evidence that its disk lost something neither campaigns nor votes for a log that may lack
- *   it, until a leader has refilled it.
+ * - **Quiescence**: an idle group other than group 0 stops its heartbeats, and its followers rely on their driver to
+ *   report a failed leader. A request or a message wakes the group. Only the start of an election depends on this.
+ * - **Repair**: a replica with a corrupt value or entry that it cannot replace keeps voting and acknowledging, but stops
+ *   applying until the leader has sent it a snapshot. A corrupt leader first hands its leadership over.
+ * - **Forgetting**: the paper assumes that a disk keeps what it has confirmed. A node with evidence that it may have lost
+ *   writes neither campaigns nor votes for a log that may lack them, until a leader has refilled it.
  * - A learner receives the log and never campaigns. Nothing here reads a wall clock.
  */
 export * from "./types.ts";

@@ -1,17 +1,19 @@
 /**
- * The store that entries are applied to, file by file:
+ * The store that entries are applied to. These are its main files:
  *
  *     store.ts            applies entries and serves queries; state_machine.ts is its interface
  *     entry_applier.ts    the commands of one entry, in order; work.ts: slicing of expensive commands
  *     commands.ts         the semantics of each command, with range_delete.ts, txn.ts and lease_commands.ts
  *     query_executor.ts   the queries of one request, in order
  *     queries.ts          gets and key history; range_page.ts: listings; changes.ts: watches; lease_queries.ts
+ *     range_history.ts    the changes of a range, from the newest revision to the oldest
  *     queue_queries.ts    keys in the order of their creation, for locks; creation_order.ts caches that order
  *     long_read.ts        requests that take several slices
  *     value_prefetch.ts   the values on disk that commands will read
  *     store_files.ts      checkpoints and segments; reclaimer.ts frees the space of dropped values
  *     corrupt_values.ts   checks all values on disk, for an offline rescue
  *     range_cursor.ts     ranges of any size, read in place
+ *     growth.ts           the growth that a quota counts; scan_cost.ts and result_size.ts estimate work and responses
  *     prior_store.ts      what queries see while an entry is applied in slices; prior_keys.ts: its keys
  *
  *     store_state.ts      the replicated state, which consists of:
@@ -21,11 +23,13 @@
  *     sessions.ts           responses to requests with an id
  *     spaces.ts             the directory of spaces
  *     records.ts            cluster records
+ *     ../auth/rules.ts      the access policy
  *     state_hash.ts       a hash over all of it, used to compare nodes
  *
  *     memory/             the memory layout of keys, versions and values
  *     views/              point-in-time views of keys and history, for writing images
  *     images/             the whole state as bytes, for snapshots
+ *     groups/             the store on the driver, which is a higher layer
  */
 export type { CorruptValue } from "./corrupt_values.ts";
 export type { ImportedLease, ImportedVersion } from "./imported_state.ts";
