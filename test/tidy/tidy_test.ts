@@ -9,6 +9,7 @@ import { checkImports } from "./import_rules.ts";
 import { checkMessages, checkRepositoryPaths } from "./message_rules.ts";
 import { checkBenchIndex, checkPages } from "./page_rules.ts";
 import { parseSources, readProject, type Project, type Violation } from "./project.ts";
+import { checkReadingOrder } from "./reading_order.ts";
 
 function check(project: Project, sources = parseSources(project)): readonly Violation[] {
   return [
@@ -19,6 +20,7 @@ function check(project: Project, sources = parseSources(project)): readonly Viol
     ...checkFiles(project, sources),
     ...checkPages(project),
     ...checkBenchIndex(project),
+    ...checkReadingOrder(project, sources),
   ];
 }
 
@@ -296,6 +298,19 @@ describe("violations of repository rules", () => {
   test("reports a benchmark that the index omits", () => {
     const bench = { "bench/README.md": "[a](a.ts)", "bench/a.ts": "", "bench/b.ts": "" };
     expect(violations(bench)).toEqual(["bench/b.ts: bench/README.md does not list this file"]);
+  });
+
+  test("reports an import that the reading order of the core omits", () => {
+    const page = "docs/internals/architecture.md";
+    const step = "| 1. The interface | [raft](../../src/raft) | `mod.ts` | Not `raft.ts` |\n";
+    const skipping = (name: string) => `${step}| Inputs | [raft](../../src/raft) | \`${name}\` | Later |\n`;
+    const withRows = (rows: string) => violations({ [page]: `## Read the core first\n${rows}## The map\n` });
+    expect(withRows(skipping("raft.ts"))).toEqual([]);
+    expect(withRows(step)).toEqual([
+      `src/raft/mod.ts:1: ${page} neither lists src/raft/raft.ts nor names it as skippable`,
+    ]);
+    expect(withRows(skipping("log.ts"))).toContain(`${page}: names a file that does not exist: src/raft/log.ts`);
+    expect(withRows("")).toEqual([`${page}: "Read the core first" lists no files`]);
   });
 
   test("reports a registry URL in the lockfile or the README", () => {
