@@ -20,6 +20,7 @@ import { sparesIn } from "../src/store/groups/mod.ts";
 import { Records } from "../src/store/mod.ts";
 import { fieldsOf } from "../src/wire/message_codec.ts";
 import { packFields } from "../src/wire/msgpack.ts";
+import { decodeQuery } from "../src/wire/query_codec.ts";
 import { hexOf } from "./wire/damage.ts";
 import { MemoryDisk } from "./storage/memory_disk.ts";
 
@@ -150,4 +151,30 @@ test("the payload of a Copy message keeps its bytes", () => {
     expect(Buffer.from(encode(copyPayload, payload)).toString("hex")).toBe(hex);
     expect(decode(copyPayload, Uint8Array.from(Buffer.from(hex, "hex")))).toEqual(payload);
   }
+});
+
+test("the queries for the last write of a key and for the queue of a lock keep their bytes", () => {
+  const range = { start: Uint8Array.of(97), end: Uint8Array.of(99) };
+  const key = Uint8Array.of(98);
+  const samples = [
+    ["1d00000009000000000000000762", { kind: "lastWrite", revision: 7, key }],
+    [
+      "1e0000002200000000000000070100000000000000020000000000000005000301000161000163",
+      {
+        kind: "created",
+        revision: 7,
+        order: "newest",
+        createdMin: 2,
+        createdMax: 5,
+        limit: 3,
+        keysOnly: true,
+        ...range,
+      },
+    ],
+    [
+      "1f00000021000000000000000700000000000000090000000000000002000162000161000163",
+      { kind: "turn", token: 7, lease: 9, holders: 2, key, ...range },
+    ],
+  ] as const;
+  for (const [hex, query] of samples) expect(decodeQuery(Uint8Array.from(Buffer.from(hex, "hex")))).toEqual(query);
 });
