@@ -14,6 +14,10 @@
  *
  * Exits with 1 if a node ended or raised an alarm, a put or renewal of the quiet client failed, a kind of call never
  * succeeded, or a response was wrong. With `--etcd`, these findings are printed, but do not change the exit status.
+ *
+ * A node near its memory limit collects garbage often and compiles its code again. On slow cores, a turn of its event loop can
+ * then take a second, so the quiet client times out or an election starts. To tell a slow machine from a regression, pass an
+ * earlier build as `--proa`, with the same `--seed`.
  */
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -28,6 +28,7 @@ const normal: Settings = {
   BUN_JSC_heapGrowthMaxIncrease: "0.2",
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
   // Let a small heap reach 30 MiB first. A fifth of it fills so fast that full collections add to the tail latency.
+  // 120 MB would lower the p99 by another fifth, but every busy node would need 30 to 50 MB more.
   BUN_JSC_largeHeapSize: `${30 * 2 ** 20}`,
   // Collect only new objects until the heap has grown by about half. With 0.15 or more, the survivors of one collection
   // under write load make the next one full, and a full collection marks all compiled code.
@@ -38,11 +39,13 @@ const normal: Settings = {
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   BUN_JSC_ftlTierUpCounterIncrementForLoop: "15",
   // Compile early, because most clusters get few requests. Still lower thresholds double the CPU time of a start.
+  // Without the optimizing compiler, the p99 of a new node would fall by 40%, but its median would more than double.
   BUN_JSC_thresholdForJITAfterWarmUp: "50",
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "300",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "300",
   BUN_JSC_thresholdForOptimizeSoon: "300",
   // Compile on one thread. A new node compiles over a thousand functions, and more threads take the cores from its requests.
+  // The thread keeps its normal priority, because the node may wait for it, and a busy host would stall a lower one.
   BUN_JSC_minNumberOfWorklistThreads: "1",
   ...(isBun14 && { BUN_JSC_maxNumberOfWorklistThreads: "1" }),
   // Keep compiled code. By default, it is discarded when it has not run for a minute or two.
