@@ -1,4 +1,4 @@
-/** docs/internals/correctness.md explains every rule that the sources cite, and the tests and mutants in its index exist. */
+/** The internals explain every rule and invariant that the sources cite, and the tests and mutants in the index exist. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,6 +7,7 @@ import { ruleIndex } from "./rule_index.ts";
 
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "internals", "correctness.md"), "utf8");
+const simulatorPage = readFileSync(join(root, "docs", "internals", "simulator.md"), "utf8");
 
 /** How many rules there are of each kind. */
 const kinds = { P: 18, E: 9, L: 15, R: 9, M: 13, G: 5, T: 3, S: 11, V: 8, C: 5, X: 5 };
@@ -39,7 +40,7 @@ test("every rule has exactly one row, and a test in the index", () => {
 });
 
 test("every rule cited in the sources is documented", () => {
-  const explained = new Set([...page.matchAll(/^\| ([A-Z]\d+) +\|/gm)].map(([, rule = ""]) => rule));
+  const explained = new Set([...(page + simulatorPage).matchAll(/^\| ([A-Z]\d+) +\|/gm)].map(([, rule = ""]) => rule));
   const cited = ["src", "cli", "test", "scripts"].flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
       .filter((path) => path.endsWith(".ts") && path !== join("ui", "bundle.ts")) // minified names look like citations

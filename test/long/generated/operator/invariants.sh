@@ -1,4 +1,4 @@
-# What must hold after each command and step. docs/internals/correctness.md lists the rules.
+# What must hold after each command and step. docs/internals/generated_tests.md lists the rules.
 
 # The names, owners, modes and contents on the disk of $host. A running node changes its log and snapshots by itself.
 fingerprint() {
