@@ -1,4 +1,9 @@
-/** Runs the Windows executable under wine 10, in a prefix of its own whose drive C is the working directory. */
+/**
+ * Runs the Windows executable under wine 10, in a prefix of its own whose drive C is the working directory.
+ *
+ * On a busy machine, wine can deadlock in `NtTerminateProcess` after proa has finished. `proa.exe` then has one thread,
+ * and the test times out.
+ */
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { execFileSync, installerEnvironment, spawnSync } from "../helpers/child_process.ts";

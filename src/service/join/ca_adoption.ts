@@ -67,7 +67,8 @@ export function isEndDue({ node, platform }: ServiceContext): boolean {
 
 /**
  * Compatibility (0.4.0): a member records its adoption as soon as it has new certificates, and is safe only once it has
- * applied the end of the old CA. It must therefore be running and current when that end is proposed.
+ * applied the end of the old CA. It must therefore be running and current when that end is proposed. A leader of that
+ * release waits for the same record of adoption.
  */
 async function absentOlderMembers(context: ServiceContext): Promise<readonly NodeId[]> {
   const { node, router } = context;
