@@ -24,8 +24,9 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("pipeline", "kv batch"),
   ...mapWords("dump", "kv export"),
   ...mapWords("import load", "kv import"),
-  ...mapWords("apply sync", "kv apply"),
-  ...mapWords("undo rollback", "kv revert"),
+  ...deploymentSynonyms(""),
+  ...deploymentSynonyms("kv "),
+  ...deploymentSynonyms("config "),
   ...mapWords("endpoint alarm", "cluster status"),
   ...mapWords("top", "cluster status … --watch"),
   ...mapWords("member", "cluster members"),
@@ -44,11 +45,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   "member add": "cluster add",
   "member remove": "cluster remove",
   "member promote": "cluster promote",
-  ...inGroup("kv", {
-    ...mapWords("scan range", "ls"),
-    ...mapWords("search grep", "ls --search"),
-    ...mapWords("undo rollback", "revert"),
-  }),
+  ...inGroup("kv", { ...mapWords("scan range", "ls"), ...mapWords("search grep", "ls --search") }),
   ...inGroup("cluster", { delete: "remove", join: "add" }),
   ...inGroup("leader", mapWords("set change", "transfer")),
   ...inGroup("demo", {
@@ -59,6 +56,29 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   }),
   ...inGroup("backup", { ...mapWords("backup dump export", "save"), ...mapWords("load import", "restore") }),
 });
+
+/** The words of Terraform, Helm and kubectl for configuration, each after `group`. */
+function deploymentSynonyms(group: string): Readonly<Record<string, string>> {
+  const words = {
+    ...mapWords("apply deploy sync", "kv apply"),
+    ...mapWords("plan preview", "kv apply … --dry-run"),
+    ...mapWords("undo rollback", "kv revert"),
+  };
+  return Object.fromEntries(Object.entries(words).map(([word, command]) => [group + word, command]));
+}
+
+/** Without arguments, the equivalent command would fail too, so these hints show its usual form. */
+const adviceOfLoneWord: ReadonlyMap<string, string> = new Map([
+  ["plan", "to see what a file would change: proa kv apply FILE --prefix PREFIX --dry-run"],
+  [
+    "deploy",
+    "to write a file of settings: proa kv apply FILE --prefix PREFIX; to run a cluster on your hosts: proa help node start",
+  ],
+  [
+    "rollback",
+    "to undo the last ten minutes: proa kv revert --prefix PREFIX --at 10m; for the undo of each revision: proa kv history --prefix PREFIX",
+  ],
+]);
 
 /** The hint for words that have no equivalent command, or several; null for other words. */
 export function adviceFor(typed: readonly string[]): string | null {
@@ -100,7 +120,7 @@ export function adviceFor(typed: readonly string[]): string | null {
     case "node join":
       return `set PROA_JOIN_TOKEN, then run: proa node start --join ${withoutCredentials(argument("HOST"))}`;
     default:
-      return null;
+      return typed.length === 1 ? (adviceOfLoneWord.get(first) ?? null) : null;
   }
 }
 
