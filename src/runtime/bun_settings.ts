@@ -44,7 +44,7 @@ const normal: Settings = {
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "300",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "300",
   BUN_JSC_thresholdForOptimizeSoon: "300",
-  // Compile on one thread. A new node compiles over a thousand functions, and more threads take the cores from its requests.
+  // Compile on as few threads as Bun allows. A new node compiles over a thousand functions, which take the cores from its requests.
   // The thread keeps its normal priority, because the node may wait for it, and a busy host would stall a lower one.
   BUN_JSC_minNumberOfWorklistThreads: "1",
   ...(isBun14 && { BUN_JSC_maxNumberOfWorklistThreads: "1" }),
