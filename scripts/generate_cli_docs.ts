@@ -65,8 +65,8 @@ with 3 or 4; a waiting or long-running command exits with 124. \`PROA_TIMEOUT\` 
 \`demo\`. By default, each request has 5 seconds, and reading input has no time limit.
 
 At an interactive shell, a command that cannot be undone asks for confirmation, and exits with 2 unless the answer is yes.
-\`--yes\` skips the question. A [script is not asked](scripts.md#questions), and needs \`--yes\` only for \`space rm\` and
-\`node recover\`.
+\`--yes\` skips the question. A [script is not asked](scripts.md#questions), and needs \`--yes\` only for \`space rm\`,
+\`node recover\` and \`node repair --accept-loss\`.
 
 Every flag, variable, configuration key and cluster setting reads durations and sizes in the same way:
 

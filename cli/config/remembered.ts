@@ -36,27 +36,31 @@ type Settings = Partial<NodeSettingValues>;
 /** A new address replaces the whole member list, which a node that has data does not need. */
 const addressNames: readonly NodeSettingName[] = ["servers", "members", "learners", "advertise"];
 
-/** The variable inherits nothing, but still prevents a new cluster. */
-const forgetAdvice = "start once with all flags, and with PROA_EXISTING=true instead of --existing";
+const forgetAdvice = "start once with all flags, and with --reset-settings";
 
 /** The record of `data`. A start that inherits nothing does not depend on it. Throws DATA_CORRUPT. */
 export function lastStartOf(data: string, given: Sources): StartRecord | null {
-  const isNeeded = given.typed.existing === true && givenValues(given).insecure === undefined;
+  const isNeeded = inherits(given) && givenValues(given).insecure === undefined;
   return isNeeded ? readStartRecord(data) : unlessFailed(() => readStartRecord(data));
 }
 
 /**
  * Only the flag `--existing` inherits. PROA_EXISTING and the key in a file belong to deployments that state all their
- * settings, where a removed setting must take effect. Throws USAGE.
+ * settings, where a removed setting must take effect.
  */
+function inherits({ typed }: Sources): boolean {
+  return typed.existing === true && typed.resetSettings !== true;
+}
+
+/** Throws USAGE. */
 export async function combineStarts(given: Sources, data: string, last: StartRecord | null): Promise<Start> {
-  if (last !== null && given.typed.existing === true) return inheritingStart(given, data, last);
+  if (last !== null && inherits(given)) return inheritingStart(given, data, last);
   return {
     sources: given,
     record: recordOf(given, overriddenKeys(given), data, last),
     inherited: "",
     dropped: last === null ? "" : quoteLine(droppedFlags(given, data, last)),
-    lacksRecord: given.typed.existing === true,
+    lacksRecord: inherits(given),
     missingConfig: null,
   };
 }

@@ -13,7 +13,7 @@ import { settingNames, settingOf } from "../../src/server/node_settings.ts";
 import type { NodeSettingName, NodeSettingValues, NodeValues } from "../../src/server/node_settings.ts";
 
 export interface Sources {
-  readonly typed: Partial<NodeSettingValues>;
+  readonly typed: Partial<NodeSettingValues> & { readonly resetSettings?: boolean };
   readonly env: Environment;
   readonly file: ConfigFile | null;
   /** Reads the owner of a data directory. Omitted if the directory must be new. */
@@ -130,6 +130,7 @@ export function variableIn(env: Environment, name: NodeSettingName): string | nu
 
 function sourcedSetting(name: NodeSettingName, { typed, env, file }: Sources): SourcedValue | null {
   if (typed[name] !== undefined) return { value: typed[name], source: `--${kebabCase(name)}` };
+  if (name === "existing" && typed.resetSettings === true) return { value: true, source: "--reset-settings" };
   const { type, defaultText } = settingOf(name);
   const variable = variableIn(env, name) ?? variableOf(name);
   const envValue = env[variable];

@@ -7,7 +7,7 @@ import {
   settingOf,
 } from "../../src/server/node_settings.ts";
 import { formerNameOf } from "../parser/aliases.ts";
-import { option, type OptionSpec, overridable } from "../parser/command.ts";
+import { flag, option, type OptionSpec, overridable } from "../parser/command.ts";
 
 /** The flags of all settings, for a command. */
 export const nodeSettingFlags = Object.fromEntries(
@@ -18,6 +18,11 @@ export const nodeSettingFlags = Object.fromEntries(
     return [name, type.shape === "switch" ? { ...spec, placeholder: null } : spec];
   }),
 ) as { readonly [Name in NodeSettingName]: OptionSpec<NodeSettingValues[Name]> };
+
+/** It is no setting, because a variable or a file never repeats the settings of the last start. */
+export const resetSettingsFlag = flag(
+  "restart like --existing, but drop the settings of the last start that are not given again; security settings stay",
+);
 
 /** The keys of a setting in a configuration file: the current key, then the former key of a renamed setting. */
 export function keysOf(name: NodeSettingName): readonly string[] {

@@ -25,6 +25,8 @@ export interface Command<
   readonly args: A;
   /** The property `ifRev` is the option `--if-rev`. */
   readonly options: O;
+  /** For a command with many options: their names by the title of a section. Only the first precedes the examples. */
+  readonly optionGroups?: Readonly<Record<string, readonly string[]>>;
   readonly examples: readonly Example[];
   /**
    * How `--timeout` applies, if not as usual. `step`: it limits a part that the description names. `served`: it limits

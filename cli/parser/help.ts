@@ -49,6 +49,7 @@ const dailyRows: readonly Row[] = [
   ["ls [PREFIX]", "List keys"],
   ["del KEY", "Delete a key"],
   ["watch KEY", "Print changes as they happen"],
+  ["kv apply FILE --prefix P", "Write a file of settings; --dry-run shows the plan"],
   ["kv history KEY", "Show who changed a key, and when"],
   ["kv revert KEY --at 10m", "Undo changes"],
   ["lock NAME -- PROGRAM", "Run a program on one host at a time"],
@@ -94,6 +95,8 @@ export function firstSteps(columns: number): string {
   const rows: readonly Row[] = [
     ["proa demo up", "start a cluster of three nodes on this machine"],
     ["proa put greeting hello", "write a key; proa get greeting reads it"],
+    ["proa kv apply app.yaml --prefix app/", "write a file of settings, and print its undo"],
+    ["proa lock nightly -- ./job", "run a program on one host at a time"],
     ["proa ui", "open the dashboard"],
   ];
   const next: readonly Row[] = [
@@ -180,20 +183,36 @@ function groupPage(path: readonly string[], commands: readonly Command[]): reado
 
 function commandPage(command: Command, descendants: readonly Command[]): readonly Part[] {
   const examples = command.examples.map((example): Row => [example.command, example.description]);
+  const [first = { title: "Options", rows: [] }, ...further] = optionSections(command);
   return [
     command.summary,
     ...paragraphsOf(command.description ?? ""),
     { title: "Usage", rows: [[usageLine(command), ""]] },
     { title: "Arguments", rows: argumentRows(command) },
-    { title: "Options", rows: optionRows(command.options) },
+    first,
     { title: "Subcommands", rows: subcommandRows(descendants) },
     { title: "Examples", rows: examples, isShellCode: true },
+    ...further,
     "Global options: proa help options",
   ];
 }
 
 function subcommandRows(commands: readonly Command[]): readonly Row[] {
   return commands.map(({ path, summary }) => [path.slice(1).join(" "), summary]);
+}
+
+/** The options of a command in its groups, followed by those that are in no group. */
+export function optionSections({
+  options,
+  optionGroups = {},
+}: Command): readonly { readonly title: string; readonly rows: readonly Row[] }[] {
+  const grouped = Object.values(optionGroups).flat();
+  const others = Object.keys(options).filter((name) => !grouped.includes(name));
+  const groups = { ...optionGroups, [grouped.length === 0 ? "Options" : "Other options"]: others };
+  return Object.entries(groups).map(([title, names]) => ({
+    title,
+    rows: names.flatMap((name) => (options[name] === undefined ? [] : optionRows({ [name]: options[name] }))),
+  }));
 }
 
 /** One row for each option. */

@@ -142,7 +142,7 @@ export const nodeSettings = {
     inherited: "never",
     type: onOrOff,
     description:
-      "never create a cluster: fail on an empty data directory, unless --join is given; as a flag, also keep the settings of the last start",
+      "restart a node, and never create a cluster: fail on an empty data directory, unless --join is given; as a flag, also keep the settings of the last start",
   },
   cluster: {
     inherited: "never",

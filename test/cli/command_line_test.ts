@@ -1,10 +1,20 @@
 /** Command-line parsing, with a test command table and with the real table. */
 import { describe, expect, test } from "bun:test";
-import { command, flag, option, optional, optionOr, optionWithBare, required, rest } from "../../cli/parser/command.ts";
+import {
+  command,
+  flag,
+  kebabCase,
+  option,
+  optional,
+  optionOr,
+  optionWithBare,
+  required,
+  rest,
+} from "../../cli/parser/command.ts";
 import type { Command } from "../../cli/parser/command.ts";
 import { commands } from "../../cli/commands/index.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
-import { firstSteps } from "../../cli/parser/help.ts";
+import { firstSteps, helpPage } from "../../cli/parser/help.ts";
 import { topicsOf } from "../../cli/parser/help_topics.ts";
 import { keyOrPrefix } from "../../cli/parser/key_prefix.ts";
 import { duration, integer, text } from "../../cli/parser/values.ts";
@@ -356,10 +366,35 @@ test("the overview lists every command once under a topic, and the first steps a
   expect(topics.at(-1)?.words).toEqual(["completion", "man", "version"]);
   const steps = [...firstSteps(100).matchAll(/^ {2}proa (.+?) {2}/gm)].map(([, line = ""]) => line);
   expect(steps.map((line) => parseCommandLine(splitWords(line), commands).kind)).toEqual([
-    "run",
-    "run",
-    "run",
+    ...Array(5).fill("run"),
     "help",
     "help",
   ]);
+});
+
+test("the overview names the commands of the daily jobs", () => {
+  const daily = helpPage([], commands).split("All commands")[0];
+  for (const name of ["put", "kv apply", "kv revert", "lock", "doctor"]) expect(daily).toContain(`\n  ${name} `);
+});
+
+test("the help of node start opens with the options of --init, and lists every option once", () => {
+  const flagsIn = (text) => text.match(/(?<=^ {2}(?:-\w, | {4})?)--[\w-]+/gm);
+  const page = helpPage(["node", "start"], commands);
+  const [opening] = page.split("Examples:");
+  expect(flagsIn(opening)).toEqual(["--init", "--advertise", "--join", "--token", "--existing", "--data", "--detach"]);
+  const { options } = commands.find(({ path }) => path.join(" ") === "node start");
+  expect(flagsIn(page).sort()).toEqual(
+    Object.keys(options)
+      .map((name) => `--${kebabCase(name)}`)
+      .sort(),
+  );
+});
+
+test("every name in a group of options is an option of its command", () => {
+  const unknown = commands.flatMap(({ options, optionGroups = {} }) =>
+    Object.values(optionGroups)
+      .flat()
+      .filter((name) => !Object.hasOwn(options, name)),
+  );
+  expect(unknown).toEqual([]);
 });

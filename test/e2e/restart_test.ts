@@ -40,6 +40,13 @@ test(
     await a.start("PROA_EXISTING=true proa node start --data other/moved --no-ui");
     expect(a.log).toContain(`dropping settings of the last start settings="--etcd-port ${port} --config `);
     expect(await servesEtcd()).toBe(false);
+    await a.kill();
+
+    expect(await a.ok("proa config print --existing --data other/moved")).toContain("no_ui = true");
+    expect(await a.ok("proa config print --reset-settings --data other/moved")).not.toContain("no_ui = true");
+    await a.start("proa node start --existing --reset-settings --data other/moved");
+    expect(a.log).toContain("dropping settings of the last start settings=--no-ui");
+    await a.fails("proa node start --reset-settings --data empty", 2, "there is no node in");
   }),
 );
 

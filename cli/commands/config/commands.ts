@@ -1,6 +1,6 @@
 /** `proa config`: the settings of a node as a file. */
 import { command, option, overridable, required } from "../../parser/command.ts";
-import { nodeSettingFlags } from "../../config/setting_flags.ts";
+import { nodeSettingFlags, resetSettingsFlag } from "../../config/setting_flags.ts";
 import { text } from "../../parser/values.ts";
 
 const check = command({
@@ -24,6 +24,7 @@ const print = command({
     "configuration file.",
   options: {
     ...nodeSettingFlags,
+    resetSettings: resetSettingsFlag,
     config: overridable(option("file", text, "a TOML file", { defaultText: "$PROA_CONFIG" })),
   },
   examples: [

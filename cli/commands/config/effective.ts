@@ -19,7 +19,8 @@ export async function effectiveSettings(given: Sources): Promise<Settings> {
   try {
     if (data !== null) settings = await settingsIn(data, given);
   } catch (error) {
-    if (!(error instanceof ProaError) || given.typed.existing === true) throw error;
+    if (!(error instanceof ProaError) || given.typed.existing === true || given.typed.resetSettings === true)
+      throw error;
     warn(`the settings in the data directory are omitted: ${error.message}`);
   }
   const values = valuesOf(settings);

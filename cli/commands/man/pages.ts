@@ -1,5 +1,5 @@
 /** The table of commands as manual pages, in the macros of man(7): one of proa itself, and one for each command and group. */
-import { argumentRows, globalRows, groupSummaries, optionRows, usageLine } from "../../parser/help.ts";
+import { argumentRows, globalRows, groupSummaries, optionSections, usageLine } from "../../parser/help.ts";
 import type { Row } from "../../parser/help_layout.ts";
 import { environmentSections, exitStatusRows } from "../../parser/help_subjects.ts";
 import type { Command } from "../../parser/command.ts";
@@ -65,7 +65,7 @@ function sectionsOf(command: Command, commands: readonly Command[]): readonly Se
     ["SYNOPSIS", line(usageLine(command))],
     ["DESCRIPTION", line(command.description ?? `${command.summary}.`)],
     ["ARGUMENTS", rows(argumentRows(command))],
-    ["OPTIONS", rows(optionRows(command.options))],
+    ...optionSections(command).map(({ title, rows: options }): Section => [title.toUpperCase(), rows(options)]),
     ["COMMANDS", rows(subcommands.map(linkTo))],
     ["EXAMPLES", examples.join("\n.PP\n")],
     seeAlso,

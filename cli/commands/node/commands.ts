@@ -1,6 +1,6 @@
 /** `proa node`: one node of a cluster, as a process. */
 import { command, flag, option, overridable, yesFlag } from "../../parser/command.ts";
-import { nodeSettingFlags } from "../../config/setting_flags.ts";
+import { nodeSettingFlags, resetSettingsFlag } from "../../config/setting_flags.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { text } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
@@ -26,11 +26,11 @@ const start = command({
   summary: "Run a node, in the foreground or in the background",
   description:
     "Without flags, runs one durable node on loopback. --init creates a cluster with TLS and users, which other hosts join with --join and --token. " +
-    "Alternatively, start all nodes with the same --servers. The node logs to stderr, shuts down gracefully on SIGTERM and SIGINT, and reloads on SIGHUP. " +
-    "Each setting can also come from a variable, such as PROA_LOG_LEVEL, or from the --config file: a flag overrides a variable, and a variable overrides the file. " +
-    "The flag --existing adds the settings of the last start; to turn one off, start once with PROA_EXISTING=true instead.",
+    "The node logs to stderr, shuts down gracefully on SIGTERM and SIGINT, and reloads on SIGHUP. " +
+    "A setting can also come from a variable, such as PROA_LOG_LEVEL, or from the --config file; a flag overrides a variable, and a variable the file.",
   options: {
     ...nodeSettingFlags,
+    resetSettings: resetSettingsFlag,
     token: option("token", text, "the join token from --init or proa token create", {
       defaultText: "$PROA_JOIN_TOKEN",
     }),
@@ -43,35 +43,66 @@ const start = command({
     ),
     exitWithParent: flag("exit when stdin closes, for example when the parent process dies"),
   },
+  optionGroups: {
+    "Options to create, join and restart a cluster": [
+      "init",
+      "advertise",
+      "join",
+      "token",
+      "existing",
+      "data",
+      "detach",
+    ],
+    "Further options for a cluster from --init": [
+      "tokenFile",
+      "learner",
+      "cluster",
+      "tlsSan",
+      "certLifetime",
+      "newCa",
+      "yes",
+    ],
+    "Settings and the process": ["config", "resetSettings", "insecure", "exitWithParent"],
+    Network: ["listen", "listenClient", "transport", "mtu", "clientCerts", "allowedHosts", "noUi"],
+    "Memory, timing and snapshots": [
+      "memoryLimit",
+      "memory",
+      "electionTimeout",
+      "heartbeat",
+      "snapshotEntries",
+      "snapshotSize",
+    ],
+    Logs: ["logLevel", "logFormat", "auditLog", "auditWrites"],
+    "A static cluster, with a fixed list of nodes and your own certificates": [
+      "id",
+      "servers",
+      "members",
+      "learners",
+      "clusterKeyFile",
+      "cert",
+      "key",
+      "ca",
+      "tls",
+    ],
+    "The etcd API": [...Object.keys(nodeSettingFlags).filter((name) => name.startsWith("etcd")), "noAutoCompaction"],
+  },
   timeLimit: "served",
   examples: [
-    { command: "proa node start", description: "one node on 127.0.0.1:5001" },
     { command: "proa node start --init --advertise host-a", description: "the first host of a secure cluster" },
-    { command: "proa node start --detach --json", description: "in a script; prints the pid and the log file" },
     {
       command: "proa node start --join host-a --token-file token.txt",
       description: "each further host, or a host that lost its disk",
     },
     {
-      command: "proa node start --id 1 --servers '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003' --data ./n1",
-      description: "the first of three nodes on this machine; clients use port 5001",
+      command: "proa node start --existing --detach",
+      description: "restart a node with the settings of its last start",
     },
+    { command: "proa node start --existing --advertise host-d", description: "move a member to another address" },
+    { command: "proa node start", description: "one node on 127.0.0.1:5001" },
+    { command: "proa node start --detach --json", description: "in a script; prints the pid and the log file" },
     {
-      command: "proa node start --id 1 --servers '1,127.0.0.1:4001' --data ./n1",
-      description: "a cluster of one node",
-    },
-    {
-      command:
-        "proa node start --id 2 --servers '1,10.0.0.1:4001,10.0.0.1:80;2,10.0.0.2:4001,10.0.0.2:80;3,10.0.0.3:4001,10.0.0.3:80' --data /var/lib/proa",
-      description: "one of three machines, with client ports of your choice",
-    },
-    {
-      command: "proa node start --existing --data ./n1",
-      description: "restart a node; its id, peers and settings are read from the data directory",
-    },
-    {
-      command: "proa node start --existing --data ./n1 --advertise host-d",
-      description: "move a member to another address",
+      command: "proa node start --id 1 --servers '1,a:4001;2,b:4001;3,c:4001' --data ./n1",
+      description: "the first of three nodes of a static cluster; clients use port 5001",
     },
     {
       command: "proa node start --config node.toml --id 2",
@@ -177,7 +208,7 @@ const repair = command({
   summary: "Replace the data of a corrupt or rolled-back node by a copy from the cluster",
   description:
     "Stops the node if it is running, and replaces its log and snapshots by current snapshots from the other nodes. " +
-    "Any file in the data directory may be corrupt or missing. The node keeps its id, and the old data is copied to the subdirectory before-repair. " +
+    "Any file in the data directory may be corrupt or missing, except certificates that you manage and the data of a sole voter. The node keeps its id, and the old data is copied to the subdirectory before-repair, with a number if that exists. " +
     "The command finds the other nodes and its credentials in the data directory. Every other voter must respond. Start the node afterwards.",
   options: {
     data,
