@@ -20,12 +20,14 @@ const windows = {
 /** PowerShell continues after a program has failed, so each step has a text here. */
 const expected = [
   /^demo: 3 nodes/m,
+  /^would add 0, change 1, delete 0/m,
+  /^added 0, changed 1, deleted 0/m,
+  /^app\/db\/host\s+db1\s*$/m,
+  /^one at a time\s*$/m,
+  /^the digest of today\s*^ok rev=/m,
   /^leader \d .+ \d, term/m,
   /^killed node/m,
-  /^ok rev=\d+ lease=/m,
-  /^hello\s*demo: 3 nodes/m, // outside a terminal, a value has no line break
-  /exit 6\s*$/m,
-  /^one at a time\s*$/m,
+  /^hello\s*CLUSTER demo/m, // outside a terminal, a value has no line break
   / 200 OK/,
   /^hello\s*stopped nodes 1, 2, 3/m,
 ];
@@ -35,7 +37,7 @@ const sections = readFileSync(new URL(`../${page}`, import.meta.url), "utf8")
   .replaceAll("\r", "")
   .split(/^## /m);
 const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
-const script = [...section.matchAll(/^```\w+\n([^]*?)^```$/gm)].map(([, block]) => block).join("");
+const script = [...section.matchAll(/^```(?:sh|powershell)\n([^]*?)^```$/gm)].map(([, block]) => block).join("");
 
 const directory = mkdtempSync(join(tmpdir(), "proa-quick-start-"));
 writeFileSync(join(directory, file), script);

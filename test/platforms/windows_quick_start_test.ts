@@ -1,6 +1,6 @@
 /** The quick start of the installation page. Wine has neither PowerShell nor curl, so only the commands of proa run in it. */
 import { expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withWindows } from "./windows_machine.ts";
 
@@ -8,12 +8,12 @@ import { withWindows } from "./windows_machine.ts";
 function linesOf(page: string, heading: string): readonly string[] {
   const sections = readFileSync(join(import.meta.dir, "../..", page), "utf8").split(/^## /m);
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
-  return [...section.matchAll(/^```\w+\n([^]*?)\n```$/gm)].flatMap(([, block = ""]) => block.split("\n"));
+  return [...section.matchAll(/^```(?:sh|powershell)\n([^]*?)\n```$/gm)].flatMap(([, block = ""]) => block.split("\n"));
 }
 
 const lines = linesOf("docs/start/installing.md", "Quick start on Windows");
 const commandsIn = (all: readonly string[]): readonly string[] =>
-  all.flatMap((line) => /^(?:proa|curl)\b[^|]*/.exec(line)?.[0].trim().replace("curl.exe", "curl") ?? []);
+  all.flatMap((line) => /^(?:proa|curl|echo)\b[^|]*/.exec(line)?.[0].trim().replace("curl.exe", "curl") ?? []);
 
 test("the quick start on Windows has every command of the README's", () => {
   expect(commandsIn(lines)).toEqual(["proa demo up", ...commandsIn(linesOf("README.md", "Quick start"))]);
@@ -22,10 +22,17 @@ test("the quick start on Windows has every command of the README's", () => {
 test(
   "the quick start runs on Windows",
   () =>
-    withWindows(async ({ proa }) => {
+    withWindows(async (machine) => {
+      const { proa } = machine;
       const outputs = new Map<string, string>();
       for (const command of commandsIn(lines)) {
         const words = command.slice(command.indexOf(" ") + 1);
+        if (command.startsWith("echo")) {
+          // Windows PowerShell 5.1 writes UTF-16.
+          const [, text, file] = /^'(.*)' > (\S+)$/.exec(words);
+          writeFileSync(machine.onC(file), `\uFEFF${text}\r\n`, "utf16le");
+          continue;
+        }
         if (command.startsWith("curl")) {
           // The demo of a test has other ports.
           const { host } = new URL(outputs.get("proa ui") ?? "");
@@ -33,10 +40,11 @@ test(
           continue;
         }
         const { status, stdout, stderr } = await proa.run(command === "proa ui" ? "ui --print" : words);
-        expect(status, `${command}: ${stderr}`).toBe(command.includes("--if-absent") ? 6 : 0);
+        expect(status, `${command}: ${stderr}`).toBe(0);
         outputs.set(command, stdout.trim());
       }
       expect(Object.fromEntries(outputs)).toMatchObject({
+        "proa kv get --prefix app/": expect.stringMatching(/^app\/db\/host\sdb1\b/),
         "proa kv get greeting": "hello",
         "proa lock nightly -- echo one at a time": "one at a time",
         curl: "hello",
