@@ -37,7 +37,8 @@ export const choices = new Map<string, ClusterChoice>();
 
 /** All requests of a command go to one cluster. */
 export function clusterChoiceOf(context: Context): ClusterChoice {
-  const [{ output }, endpoints] = [context, endpointsOf(context)];
+  const { output } = context;
+  const endpoints = endpointsOf(context);
   const listener: ChoiceListener = {
     onForeign: (endpoint, isOutdated) =>
       output.note(

@@ -48,7 +48,8 @@ export function isJson(head: string): boolean {
  */
 export function isIniOrToml(lines: readonly string[], file: string): boolean {
   if (hasIniName(file) && !/^\s*(?:\{|\[\s*(?:\{"|$)|---|export\s)/.test(lines[0] ?? "")) return true;
-  let [hasComment, hasValue] = [false, false];
+  let hasComment = false;
+  let hasValue = false;
   for (const line of lines) {
     if (sectionHeader.test(line) && !readJsonText(line).ok) return true;
     if (/^\s*(?:;|!include)/.test(line)) hasComment = true;

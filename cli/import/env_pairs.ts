@@ -90,7 +90,8 @@ export class EnvReader {
       return pairOf({ key: name, value }, line);
     }
     const end = closingQuote(text, open.quote);
-    const [content, rest] = [text.slice(1, end), text.slice(end + 1).trim()];
+    const content = text.slice(1, end);
+    const rest = text.slice(end + 1).trim();
     if (text.startsWith('"') && windowsPath.test(content))
       throw badLine(
         line,
@@ -121,7 +122,8 @@ function continues({ quote, isPem }: PendingValue, latest: string): boolean {
 
 function withoutComment(text: string, line: number): string {
   const start = /\s#.*$/.exec(text)?.index ?? text.length;
-  const [value, comment] = [text.slice(0, start), text.slice(start)];
+  const value = text.slice(0, start);
+  const comment = text.slice(start);
   if (value.split('"').length % 2 === 0 && comment.includes('"'))
     throw badLine(line, "a # inside quotes would begin a comment", "put single quotes around the whole value");
   return value.trimEnd();

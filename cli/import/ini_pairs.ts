@@ -86,7 +86,8 @@ class IniReader {
     let prefix = "";
     while (this.next < this.lines.length) {
       const raw = this.lines[this.next++] ?? "";
-      const [text, line] = [raw.trim(), this.next];
+      const text = raw.trim();
+      const line = this.next;
       if (commentOrEnd.test(text)) continue;
       const section = sectionHeader.exec(text)?.[1];
       if (section !== undefined) {
@@ -101,7 +102,8 @@ class IniReader {
 
   /** `rest` follows the delimiter on the latest line. Consumes the other lines of the value. */
   private readValue(rest: string, indent: number): Value {
-    const [text, line] = [rest.trim(), this.next];
+    const text = rest.trim();
+    const line = this.next;
     if (/^(?:"""|''')/.test(text)) throw badLine(line, "INI has no triple quotes", "--from toml reads them");
     if (text.startsWith('"') && closingQuote(text, 1) === -1) return this.readOpenQuote(text, line);
     const joined = this.joinContinued(rest, line);
@@ -165,11 +167,13 @@ class IniReader {
 
   /** A comment needs a space on both sides of its marker, so that `#fff` and `Order #5` stay whole. */
   private withoutComment(text: string, line: number): string {
-    let [isInQuotes, hasMarker] = [false, false];
+    let isInQuotes = false;
+    let hasMarker = false;
     for (const { 0: found, index } of text.matchAll(/\\.|"|(?<=\s)[;#]+/g)) {
       if (found === '"') isInQuotes = !isInQuotes;
       if (isInQuotes || !/^[;#]/.test(found)) continue;
-      const [value, after] = [text.slice(0, index).trim(), text.charAt(index + found.length)];
+      const value = text.slice(0, index).trim();
+      const after = text.charAt(index + found.length);
       const isScalar = !hasMarker && /^(?:[-+]?\d[\d._]*|true|false|on|off|yes|no)$/i.test(value);
       if (isScalar || (after === "" ? value !== "" : /\s/.test(after))) {
         this.notes.add("comment", line);

@@ -15,7 +15,8 @@ const noteTexts = {
 export function readProperties(text: string, wanted: string | undefined): FlatDocument {
   const pairs: Pair[] = [];
   const notes = new LineNotes(noteTexts);
-  let [line, counted] = [1, 0];
+  let line = 1;
+  let counted = 0;
   // Spring separates the documents of profiles by #---. Merging them would give every key the last profile's value.
   const documentOf = new Map<string, number>();
   let document = 1;

@@ -33,7 +33,8 @@ interface Reading {
 
 /** The note that names the keys of `chosen` that `other` lacks or gives another value; none if the readings agree. */
 export function differenceNotes(chosen: Reading, other: Reading): string[] {
-  const [ours, theirs] = [valuesOf(chosen), valuesOf(other)];
+  const ours = valuesOf(chosen);
+  const theirs = valuesOf(other);
   const differing = [...ours].filter(([key, value]) => theirs.get(key) !== value).map(([key]) => key);
   const lineOf = new Map(chosen.pairs.map(({ command, line }) => [keyText(command.key), line]));
   const places = differing.map((key) => {

@@ -99,7 +99,8 @@ function selectDocument(
 
 /** `Kind/name` of a Kubernetes object; empty for any other document. */
 function objectName(document: Document): string {
-  const [kind, name] = [document.get("kind"), document.getIn(["metadata", "name"])];
+  const kind = document.get("kind");
+  const name = document.getIn(["metadata", "name"]);
   return typeof kind === "string" && typeof name === "string" ? `${kind}/${name}` : "";
 }
 

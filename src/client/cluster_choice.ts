@@ -172,7 +172,8 @@ export class ClusterChoice {
   private continuesChosen(id: string): boolean {
     const { chosen } = this;
     if (chosen === null || this.origins.get(id)?.includes(chosen) !== true) return false;
-    const [own, other] = [this.lineages.get(chosen), this.lineages.get(id)];
+    const own = this.lineages.get(chosen);
+    const other = this.lineages.get(id);
     return own === undefined || other === undefined || own === other;
   }
 

@@ -152,7 +152,8 @@ export function contextNamed({ contexts }: Contexts, name: string): SavedContext
 
 /** The path of the contexts file; null if the environment names no home directory. */
 export function contextsFile(env: Variables): string | null {
-  const [home, configured] = [homeDirectory(env), xdgDirectory(env, "XDG_CONFIG_HOME")];
+  const home = homeDirectory(env);
+  const configured = xdgDirectory(env, "XDG_CONFIG_HOME");
   if (configured !== null) return join(configured, "proa", "contexts.json");
   return home ? join(home, ".config", "proa", "contexts.json") : null;
 }

@@ -23,7 +23,8 @@ export function optionsFromEnvironment(
   env: Variables,
 ): ConnectOptions {
   const variable = (name: string): string | undefined => env[`PROA_${name}`]?.trim() || undefined;
-  const [listed, timeout] = [variable("ENDPOINTS"), variable("TIMEOUT")];
+  const listed = variable("ENDPOINTS");
+  const timeout = variable("TIMEOUT");
   const given = {
     endpoints: options.endpoints ?? (listed === undefined ? undefined : splitEndpoints(listed)),
     ca: options.tls?.ca ?? variable("CA"),

@@ -148,7 +148,8 @@ async function clusterTime(http: HttpClient, earliestMs: number): Promise<number
 
 /** The time until the next period if this host's clock is slightly ahead and has begun it, as cron has; otherwise 0. */
 function earlyByMs({ periodMs, platform, options }: Call, nowMs: number): number {
-  const [remainingMs, aheadMs] = [periodMs - (nowMs % periodMs), platform.wallTime() - nowMs];
+  const remainingMs = periodMs - (nowMs % periodMs);
+  const aheadMs = platform.wallTime() - nowMs;
   const isEarly = remainingMs <= aheadMs && aheadMs <= Math.min(skewMsMax, periodMs / 2);
   return isEarly && remainingMs < (options.timeoutMs ?? Infinity) ? remainingMs : 0;
 }

@@ -140,7 +140,9 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
       wake,
     });
     this.repair = new Repair({
-      ...{ raft: this.raft, machine, logger },
+      raft: this.raft,
+      machine,
+      logger,
       emit: (event) => this.emit(event),
       isRecorded: () => this.snapshotter.isRecorded,
       compactLog: () => void this.snapshotter.compactLog(this.raft),

@@ -101,7 +101,8 @@ export function releasedShortage(message: string): {
   readonly folder: string;
 } | null {
   const found = shortagesOfAlarms.map((text) => text.exec(message)?.groups).find((groups) => groups !== undefined);
-  const [used, bound] = [sizeBytes(found?.["used"] ?? ""), sizeBytes(found?.["bound"] ?? "")];
+  const used = sizeBytes(found?.["used"] ?? "");
+  const bound = sizeBytes(found?.["bound"] ?? "");
   if (used === null || bound === null) return null;
   return { unit: found?.["what"] === "inodes" ? "inodes" : "bytes", used, bound, folder: found?.["folder"] ?? "" };
 }

@@ -164,7 +164,8 @@ async function saveSpaces(
 
 /** Keeps only the first and last bytes, which hold the metadata. The source has checked the digest. */
 async function readSpace(source: SnapshotSource, space: string, onChunk: OnChunk): Promise<SavedSpace> {
-  let [head, tail] = [Buffer.alloc(0), Buffer.alloc(0)];
+  let head = Buffer.alloc(0);
+  let tail = Buffer.alloc(0);
   const report = await source.read(space, (bytes) => {
     if (head.length < headBytesMax) head = Buffer.concat([head, bytes.subarray(0, headBytesMax)]);
     tail = Buffer.concat([tail, bytes.subarray(-tailBytes)]).subarray(-tailBytes);

@@ -30,7 +30,13 @@ async function restore(options: RestoreOptions): Promise<{ readonly sequence: nu
   const { revision } = await restoreBackup(
     { runtime: await currentRuntime(), directory: resolve(data) },
     {
-      ...{ file, id, token, identities, env: process.env, timeoutMs: 30_000, note: () => undefined },
+      file,
+      id,
+      token,
+      identities,
+      env: process.env,
+      timeoutMs: 30_000,
+      note: () => undefined,
       membership: newMembership({ voters: servers.map((server) => server.id), servers }),
       cluster: cluster ?? "",
       keepsReplicaName: cluster === undefined,

@@ -169,7 +169,9 @@ async function etcdListenersOf(
     assert(!https || tls !== null, "an https listener has no certificate");
     const listen = https ? tls?.listener(etcdProtocols) : undefined;
     return {
-      ...{ hostname, port, serves },
+      hostname,
+      port,
+      serves,
       ...(listen && { tls: { listen, acceptsPlain: http, needsCertificate } }),
       ...(path !== undefined && { listen: listenAtPath(path, listen) }),
     };

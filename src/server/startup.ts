@@ -218,7 +218,11 @@ async function start<T>(
     etcdMember === undefined ? null : new (await import("./shared_peer_port.ts")).SharedPeerPort(logger);
   running.defer(() => sharedPort?.close());
   const shared = {
-    ...{ self: id, clusterId: identity.clusterId, peers: [], key, logger },
+    self: id,
+    clusterId: identity.clusterId,
+    peers: [],
+    key,
+    logger,
     listen: () => bound.replicate,
     admitsFormerPeer: (message: Message) => admitsFormerPeer(message, (group) => member?.stateOf(group) ?? null),
   };
@@ -317,7 +321,12 @@ function driverConfigOf(
   const { id, cluster, limits, version } = settings;
   const servers = serversOf(settings);
   return {
-    ...{ id, cluster, version, servers, limits, acceptsUnauthenticatedPeers },
+    id,
+    cluster,
+    version,
+    servers,
+    limits,
+    acceptsUnauthenticatedPeers,
     clusterId: identity.clusterId,
     directoryNumber: identity.directoryNumber,
     pid: process.pid,

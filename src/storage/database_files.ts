@@ -123,8 +123,10 @@ export class DatabaseFiles {
   private hasValidHeader(): boolean {
     const header = Buffer.from(this.readCached(databaseFile, { position: 0, bytes: headerBytes }) ?? []);
     if (header.length < headerBytes || hasUnknownWriteVersion(header)) return false;
-    const [pageBytes, pages] = [header.readUInt16BE(16), header.readUInt32BE(28)];
-    const [schemaFormat, encoding] = [header.readUInt32BE(44), header.readUInt32BE(56)];
+    const pageBytes = header.readUInt16BE(16);
+    const pages = header.readUInt32BE(28);
+    const schemaFormat = header.readUInt32BE(44);
+    const encoding = header.readUInt32BE(56);
     return sizeOf(join(this.directory, databaseFile)) >= pages * pageBytes && schemaFormat <= 4 && encoding <= 1;
   }
 

@@ -125,7 +125,8 @@ export class DiskSpace {
 
   /** The same for a running node. It keeps a part for its next start, because another program may take what is freed. */
   shrinkReserveIfFull(): void {
-    const [size, kept] = [knownSizeOf(this.reserve), Math.floor(this.reserveBytes() * startupFraction)];
+    const size = knownSizeOf(this.reserve);
+    const kept = Math.floor(this.reserveBytes() * startupFraction);
     if (size <= kept || (this.measure()?.available ?? Infinity) >= size) return;
     // A copy-on-write file system may need space to truncate.
     if (orNull(() => truncateSync(this.reserve, kept)) === null) orNull(() => this.releaseReserveIfFull());

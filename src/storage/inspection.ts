@@ -293,7 +293,8 @@ export class StoredLog {
   }
 
   private resolve(group: GroupId, stored: Entry): InspectedEntry {
-    const [{ index }, segments] = [stored, this.segments.of(group)];
+    const { index } = stored;
+    const segments = this.segments.of(group);
     const entry = resolveEntry(stored, segments);
     if (!(entry instanceof CorruptError)) return { index, entry };
     const { segment = 0, offset } = payloadRangeOf(stored) ?? {};

@@ -26,7 +26,8 @@ export function replaceDirectory(
   copied: readonly string[] = [],
 ): string {
   return wrapFileErrors(`replace ${directory}`, () => {
-    const [building, outgoing] = [join(directory, buildingDirectory), join(directory, outgoingDirectory)];
+    const building = join(directory, buildingDirectory);
+    const outgoing = join(directory, outgoingDirectory);
     for (const path of [building, outgoing]) rmSync(path, { recursive: true, force: true });
     try {
       create(building);
@@ -63,7 +64,8 @@ export function resumeReplacement(directory: string): void {
 /** The old identity leaves first and the new one arrives last, so no node starts on a mixture. Idempotent. */
 function exchangeInPlace(directory: string): string {
   const backupPath = unusedPath(join(directory, oldDirectory));
-  const [from, to] = [join(directory, readyDirectory), join(directory, outgoingDirectory)];
+  const from = join(directory, readyDirectory);
+  const to = join(directory, outgoingDirectory);
   if (existsSync(to)) {
     moveFiles(directory, to, (name) => name === identityFile);
     moveFiles(directory, to, isStoreFile);

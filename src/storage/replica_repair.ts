@@ -136,7 +136,8 @@ export class ReplicaRepair {
   /** Replaces the database by one with the groups that were added or kept, and deletes the files of all other groups. */
   commit(options: CommitOptions): void {
     const { directory } = this.location;
-    const [building, path] = [join(directory, buildingDirectory), join(directory, databaseFile)];
+    const building = join(directory, buildingDirectory);
+    const path = join(directory, databaseFile);
     rmSync(building, { recursive: true, force: true });
     createDirectory(building);
     wrapDatabaseErrors(`repair ${directory}`, () => this.build(building, options));

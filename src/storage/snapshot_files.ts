@@ -96,7 +96,8 @@ class SnapshotFiles implements SnapshotStore {
     this.created++;
     wrapFileErrors(`write ${this.directory}`, () => createDirectory(this.directory)); // it may have been lost
     const temporary = `${snapshotName(meta)}.${this.created}.tmp`;
-    const [path, finalPath] = [join(this.directory, temporary), join(this.directory, snapshotName(meta))];
+    const path = join(this.directory, temporary);
+    const finalPath = join(this.directory, snapshotName(meta));
     const file = new TemporaryFile(path, {
       descriptors: this.descriptors,
       syncs: meta.group === 0 ? this.syncs.groupZero : this.syncs.others,

@@ -130,7 +130,8 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
   const owner = cert && certificateDetails(parseCertificate(cert, "the client certificate")).name;
   if (user === undefined || owner === undefined || owner === user) return { cert, key };
   const security = new ClientFiles(onlyCa(tls));
-  const [endpoints, deadline] = [endpointsOf(context), performance.now() + timeoutMsDefault];
+  const endpoints = endpointsOf(context);
+  const deadline = performance.now() + timeoutMsDefault;
   const client = new HttpClient({ ...context.authentication, endpoints, deadline, security });
   const probes = (await client.resolve()).map((endpoint) =>
     client.tryCall(endpoint, "GET /v1/auth", {}, nodeTimeoutMsMax),

@@ -75,7 +75,11 @@ export async function peerTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
   )
     throw etcdUsageError("Peer certificates can be checked only with --peer-cert-file and --peer-trusted-ca-file");
   return {
-    ...{ cert, key, ca: null, mode: "required", clientCertificates: "optional" },
+    cert,
+    key,
+    ca: null,
+    mode: "required",
+    clientCertificates: "optional",
     restrictions: { ...restrictions, authenticatesUser: false },
     hasSeparateClientCa: true,
     isUnverified: isSelfSigned,
@@ -128,7 +132,8 @@ function selfSignedPaths(flags: EtcdFlags, side: Side): { readonly cert: string;
 
 async function restrictionsOf(flags: EtcdFlags, side: Side): Promise<TlsRestrictions> {
   const { revocationCheck } = await import("../../../src/net/tls/revocation_list.ts");
-  const [ownList, clientList] = [flags.text(`${side}-crl-file`), flags.text("client-crl-file")];
+  const ownList = flags.text(`${side}-crl-file`);
+  const clientList = flags.text("client-crl-file");
   const checks = ownList === undefined ? [] : [revocationCheck(ownList)];
   // With a shared CA, a revoked client must not get in through the peer port.
   if (side === "peer" && clientList !== undefined && !usesAutoTls(flags, side) && sharesCa(flags))

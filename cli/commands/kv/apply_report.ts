@@ -152,7 +152,9 @@ function warnOfLeases({ plan, pairs, input }: Applied, context: Context): void {
   warnOfLeaseIds(keysEndingInLease(written), context);
   const count = (all: readonly Pair[], part: Pair["dropped"]): number =>
     all.filter(({ dropped }) => dropped === part).length;
-  const [locks, leases, flags] = [count(pairs, "lock"), count(written, "lease"), count(written, "flags")];
+  const locks = count(pairs, "lock");
+  const leases = count(written, "lease");
+  const flags = count(written, "flags");
   if (locks > 0) context.output.note(`skipped ${locks} keys of locks`);
   if (leases > 0) context.output.note(`${leases} keys had a lease, and are written without it`);
   if (flags > 0) context.output.note(`${flags} keys had flags, which proa does not keep`);

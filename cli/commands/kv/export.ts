@@ -41,7 +41,9 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const write = (text: string): void => (file === null ? print(text, format, context) : file.append(Buffer.from(text)));
   using client = libraryClient(context);
   const revision = request.rev ?? (await client.revision());
-  let [locks, leased, marked] = [0, 0, 0];
+  let locks = 0;
+  let leased = 0;
+  let marked = 0;
   async function* withoutLocks(): AsyncGenerator<KeyValue> {
     for await (const item of client.scan({ prefix }, { revision })) {
       const isLock = isProtected("export", item);

@@ -191,7 +191,8 @@ function keptKeysError(kept: readonly Uint8Array[]): ProaError {
 const batchBytesMax = 4 * 1024 * 1024;
 
 function* batchesOf(pairs: readonly Pair[], pairsMax = Infinity): Iterable<readonly Pair[]> {
-  let [start, bytes] = [0, 0];
+  let start = 0;
+  let bytes = 0;
   for (const [at, { command }] of pairs.entries()) {
     if ((bytes += command.value.length) < batchBytesMax && at + 1 - start < pairsMax) continue;
     yield pairs.slice(start, at + 1);

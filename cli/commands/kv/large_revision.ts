@@ -43,7 +43,8 @@ export function warnOfLargeRevision(eventBytes: number): void {
 /** The range of a `del` in the JSON of a transaction or a batch; null if it names one key. */
 export function deletedRangeOf(operation: unknown): KeyRange | null {
   if (!isRecord(operation)) return null;
-  const [start, prefix] = [bytesOfJson("start", operation), bytesOfJson("prefix", operation)];
+  const start = bytesOfJson("start", operation);
+  const prefix = bytesOfJson("prefix", operation);
   if (start !== null) return { start, end: bytesOfJson("end", operation) };
   return prefix === null ? null : { start: prefix, end: prefixEnd(prefix) };
 }

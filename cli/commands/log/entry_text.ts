@@ -53,7 +53,8 @@ function commandAt(cursor: CommandCursor): CommandDescription {
     case "delete":
       return keyCommand(cursor);
     case "deleteRange": {
-      const [start, end] = [cursor.keyView(), keyBytes(cursor.endText() ?? "")];
+      const start = cursor.keyView();
+      const end = keyBytes(cursor.endText() ?? "");
       const fields = {
         command: kind,
         ...jsonBytes("start", start),

@@ -31,7 +31,8 @@ export function explainDataError(error: unknown, data: string): unknown {
     return error.with({ hint: [...hintParts, ": ", remove, ", then ", add, ", and on an empty directory ", start] });
   }
   if (!(error instanceof ProaError) || error.reason !== "log_conflict") return error;
-  const [save, repair] = [proa`backup save FILE --data ${data}`, proa`node repair --data ${data}`];
+  const save = proa`backup save FILE --data ${data}`;
+  const repair = proa`node repair --data ${data}`;
   return error.with({ hint: [...error.hintParts, ": ", save, ", then ", repair] });
 }
 

@@ -193,7 +193,8 @@ export async function runWords(
 /** The completions of `line`, and the part of it that they replace. */
 async function complete(line: string, { commands, directory, lookup }: PromptOptions): Promise<[string[], string]> {
   const { words, lastWordOffset, quote } = splitLine(line, "prompt");
-  const [before, prefix] = [words.slice(words[0] === "proa" ? 1 : 0, -1), words.at(-1) ?? ""];
+  const before = words.slice(words[0] === "proa" ? 1 : 0, -1);
+  const prefix = words.at(-1) ?? "";
   const expanded = directory === null ? before : withCluster(before, directory);
   const found = await suggest(expanded, prefix, { table: commands, lookup });
   const ownWords = before.length > 0 ? [] : ["quit", ...(directory === null ? [] : shorthands)];

@@ -92,7 +92,8 @@ function followContext(
     tls?.ca === (initial.ca ?? null) &&
     tls.cert === (initial.cert ?? null);
   const hasSavedUser = first.authorization === authorizationIn(initial);
-  let [used, current] = [JSON.stringify(initial), first];
+  let used = JSON.stringify(initial);
+  let current = first;
   return () => {
     const saved = read();
     if (JSON.stringify(saved) === used || saved?.endpoints.some((at) => initial.endpoints.includes(at)) !== true)

@@ -104,7 +104,8 @@ interface Sent {
 async function prepare(store: ApplyPorts["store"], request: ApplyRequest, options: CallOptions): Promise<Prepared> {
   try {
     const plan = await planApply(store, request, { revision: null, options });
-    const [after, until] = [request.ifRevision ?? plan.revision, plan.revision];
+    const after = request.ifRevision ?? plan.revision;
+    const until = plan.revision;
     if (after > until) throw futurePlanError(after, until);
     const conflicts = await conflictsIn(store, request, { after, until, options });
     if (conflicts.length > 0) return { kind: "conflict", revision: until, conflicts };

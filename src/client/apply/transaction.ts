@@ -128,14 +128,16 @@ type Stretch = KeyRange & { readonly isLeased: boolean };
 /** Divides `range`. A stretch of leased keys extends to the keys on both sides of it. */
 function stretchesOf(range: KeyRange, keys: readonly PlannedKey[]): readonly Stretch[] {
   const stretches: Stretch[] = [];
-  let [start, isLeased] = [range.start, false];
+  let start = range.start;
+  let isLeased = false;
   let previous: Uint8Array | null = null;
   for (const { key, fate } of keys) {
     if (compareBytes(key, range.start) < 0 || (range.end !== null && compareBytes(key, range.end) >= 0)) continue;
     if ((fate === "leased" || fate === "skipped") !== isLeased) {
-      const end = isLeased ? key : previous === null ? start : successor(previous);
+      const end: Uint8Array = isLeased ? key : previous === null ? start : successor(previous);
       if (end !== start) stretches.push({ start, end, isLeased });
-      [start, isLeased] = [end, !isLeased];
+      start = end;
+      isLeased = !isLeased;
     }
     previous = key;
   }

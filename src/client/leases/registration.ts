@@ -38,7 +38,8 @@ export async function register(
   sessions: LeaseSessions,
 ): Promise<Registration> {
   const { ttlMs = ttlMsDefault, timeoutMs = sessions.timeoutMs, signal, onChange } = options;
-  const [key, value] = [new Uint8Array(bytesOf(entry.key)), new Uint8Array(bytesOf(entry.value, "value"))];
+  const key = new Uint8Array(bytesOf(entry.key));
+  const value = new Uint8Array(bytesOf(entry.value, "value"));
   const terms = { code: "LEASE_LOST", action: `keep ${displayKey(key)} registered` } as const;
   const grant = (limits: CallOptions): Promise<LeaseSession> => sessions.grant(ttlMs, terms, limits);
   const limit = new WaitLimit({ timeoutMs, signal }, sessions);

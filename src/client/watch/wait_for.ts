@@ -69,7 +69,8 @@ export async function waitFor(
   const watch: typeof store.watch = (selection, options = {}) => store.watch(selection, withStart(options, start));
   try {
     for (let failures = 1; ; failures++) {
-      let [count, item] = [0, null as KeyValue | null];
+      let count = 0;
+      let item = null as KeyValue | null;
       try {
         for await (const step of mirrorEvents({ watch }, key === undefined ? { prefix } : { key }, signal, pin)) {
           start = null;

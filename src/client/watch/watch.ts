@@ -160,7 +160,8 @@ async function fetchChanges(
 ): Promise<ChangesResponse> {
   const { router, polls, clock } = dependencies;
   const timeoutMs = isShort ? firstPollMs : pollMs;
-  let [timeouts, refusals] = [0, 0];
+  let timeouts = 0;
+  let refusals = 0;
   for (const attempts = new Attempts(); ;) {
     // A large response on a slow link needs more time than the latency suggests, so the allowance grows with each timeout.
     const travelMs = router.discovery.travelMs + Math.min(jitterMs * 2 ** timeouts, nodeTimeoutMsMax);

@@ -167,7 +167,8 @@ function lacksDescriptors([, { descriptors }]: NodeMachine): boolean {
 }
 
 function descriptorsFinding(examination: Examination, { nodes, here, machine, text }: MachineGroup): Finding {
-  const [open, max] = [machine.descriptors?.open ?? 0, machine.descriptors?.max ?? 0];
+  const open = machine.descriptors?.open ?? 0;
+  const max = machine.descriptors?.max ?? 0;
   const message = `${text} uses ${open} of ${max} file descriptors: further clients are rejected at the limit`;
   const fix = restartWith(examination, nodes[0] ?? 0, { before: "ulimit -n 65536" });
   return { severity: "warning", check: "descriptors", nodes, here, message, ...fix };

@@ -58,7 +58,8 @@ function unavailableFinding(names: readonly string[], stalledVoter: number | und
 }
 
 function quotaFinding({ name, bytes, quota_bytes: quota }: SpaceReport): Finding {
-  const [size, limit] = [bytes ?? 0, quota ?? 0];
+  const size = bytes ?? 0;
+  const limit = quota ?? 0;
   const share = Math.floor((100 * size) / limit);
   const message = `the space ${name} uses ${share}% of its quota of ${sizeText(limit)}: puts are rejected when it is full`;
   return {

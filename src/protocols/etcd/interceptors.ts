@@ -29,7 +29,8 @@ export interface LeaderPatience {
 }
 
 export function leaderPatience(clock: Clock, electionTimeoutMs: number): LeaderPatience {
-  const [startedAt, leaderlessMsMax] = [clock.now(), leaderlessTimeoutsMax * electionTimeoutMs];
+  const startedAt = clock.now();
+  const leaderlessMsMax = leaderlessTimeoutsMax * electionTimeoutMs;
   const opensStream = (rpc: Rpc): boolean => rpc.kind === "stream" || rpc.path.endsWith("/Authenticate");
   return { leaderlessMsMax, accepts: (rpc) => opensStream(rpc) && clock.now() - startedAt < leaderlessMsMax };
 }

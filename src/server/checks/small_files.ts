@@ -171,7 +171,8 @@ function restore(files: SmallFiles, { file: { path, text }, reason }: Damage): v
 function correctMember(files: SmallFiles): boolean {
   const { directory, logger } = files;
   const correct = (): boolean => {
-    const [member, identity] = [managedMember(directory), readIdentity(directory)];
+    const member = managedMember(directory);
+    const identity = readIdentity(directory);
     if (member === null || identity === null || member.cluster === identity.cluster) return false;
     const pki = new PkiDirectory(directory);
     pki.writeMember({ ...member, cluster: identity.cluster });

@@ -63,7 +63,8 @@ export class DiskHistoryLimit {
 
 /** The share of the history whose removal covers the shortage; above 1 if all of it is too little. */
 function shareToDrop(shortage: DiskShortage, stores: readonly KeyValueStore[]): number {
-  let [bytes, inodes] = [0, 0];
+  let bytes = 0;
+  let inodes = 0;
   for (const { memory, files } of stores) {
     const inSegments = shortage.freesSegments ? memory.history - memory.pinnedHistory : 0;
     const inSnapshots = shortage.freesSnapshots ? memory.pinnedHistory : 0;
@@ -77,7 +78,8 @@ function shareToDrop(shortage: DiskShortage, stores: readonly KeyValueStore[]): 
 
 /** Whether deleting every key, and then dropping the history, covers the shortage. */
 export function deletionCovers(shortage: DiskShortage, stores: readonly KeyValueStore[]): boolean {
-  let [bytes, inodes] = [0, 0];
+  let bytes = 0;
+  let inodes = 0;
   for (const { memory, files } of stores) {
     const inSegments = shortage.freesSegments ? memory.evictable : 0;
     const inSnapshots = shortage.freesSnapshots ? imageBytes(memory) - memory.evictable : 0;

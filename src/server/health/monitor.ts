@@ -209,7 +209,8 @@ export class HealthMonitor implements NodeHealth {
     const peers = this.livePeers.filter(([id]) => isChosen(id));
     const least = (name: keyof Room): number =>
       Math.min(own[name], ...peers.map(([, { report }]) => report[name] ?? Infinity));
-    const [historyBytesMax, diskHistoryBytesMax] = [least("historyBytesMax"), least("diskHistoryBytesMax")];
+    const historyBytesMax = least("historyBytesMax");
+    const diskHistoryBytesMax = least("diskHistoryBytesMax");
     return { historyBytesMax, diskHistoryBytesMax, responseBytesMax: least("responseBytesMax") };
   }
 

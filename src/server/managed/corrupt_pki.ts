@@ -137,6 +137,7 @@ function isNotForged(pki: PkiDirectory, text: string): boolean {
 
 /** A key file holds the public key too, and a comparison with a certificate reads only that. */
 function isConsistentKey(text: string): boolean {
-  const [key, data] = [parseKey(text, "pki"), Buffer.from("proa")];
+  const key = parseKey(text, "pki");
+  const data = Buffer.from("proa");
   return verify("sha256", data, key, sign("sha256", data, key));
 }

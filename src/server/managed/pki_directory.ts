@@ -273,7 +273,8 @@ function alternativeNameOf(host: string): string {
 
 /** The member that a data directory belongs to; null unless it is the directory of a managed node. */
 export function managedMember(data: string): MemberFile | null {
-  const [member, identity] = [new PkiDirectory(data).readMember(), readIdentity(data)];
+  const member = new PkiDirectory(data).readMember();
+  const identity = readIdentity(data);
   if (member === null || identity === null) return member;
   return member.clusterId === identity.clusterId ? { ...member, self: { ...member.self, id: identity.nodeId } } : null;
 }

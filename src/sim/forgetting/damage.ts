@@ -49,7 +49,8 @@ export function withoutLog(present: DiskFiles): DiskFiles {
 export function hasFilesOf(present: DiskFiles, earlier: DiskFiles): boolean {
   const snapshots = present.snapshots.list();
   const hasSegment = (name: string): boolean => {
-    const [before, now] = [earlier.folder.contentOf(name), present.folder.contentOf(name)];
+    const before = earlier.folder.contentOf(name);
+    const now = present.folder.contentOf(name);
     return before !== null && now !== null && before.every((byte, offset) => now[offset] === byte);
   };
   return (

@@ -74,7 +74,8 @@ export class OnlyQuorum {
   *beginLastStep(): Script {
     const { director, victim, holders, group } = this;
     const { cluster, random } = director;
-    const [leader, leaderOfDefault] = [director.leaderOf(group), director.leaderOf(0)];
+    const leader = director.leaderOf(group);
+    const leaderOfDefault = director.leaderOf(0);
     const step = pick(random, ["none", "none", "write", "election", "voters"] as const);
     if (leader === null || step === "none") return;
     if (step === "write") director.clientOf(group).put(leader, () => undefined);

@@ -115,7 +115,8 @@ export class ReplicaHost {
     const transport = new SimFrames({ self: id, clusterId: clusterIdBytes(clusterId), network, onSend: ignore });
     const machine = checker.newMachine();
     const skewMs = random.integer(-1000, 1000);
-    let [workMs, reported] = [0, 0];
+    let workMs = 0;
+    let reported = 0;
     const node = new MachineNode(
       {
         id,

@@ -79,7 +79,8 @@ export function wholeFaults(
     alarms: (context) => {
       const { cluster, random } = context;
       lasting(context, (host) => {
-        const [state, resource] = [cluster.stateOf(host), pick(random, ["isDiskFull", "isMemoryFull"] as const)];
+        const state = cluster.stateOf(host);
+        const resource = pick(random, ["isDiskFull", "isMemoryFull"] as const);
         state[resource] = true;
         state.freeBytes = pick(random, [2e6, 1e7]); // the lower one leaves no room for copies of values
         if (resource === "isMemoryFull") evictResponses(cluster);

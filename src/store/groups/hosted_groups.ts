@@ -325,7 +325,10 @@ export class HostedGroups {
     const events = isZero
       ? new EventLog({ node, boot, space: "default", timeOfDay })
       : new EventLog({
-          ...{ node, boot, timeOfDay, max: eventsPerSpaceMax },
+          node,
+          boot,
+          timeOfDay,
+          max: eventsPerSpaceMax,
           get space() {
             return nameOf();
           },

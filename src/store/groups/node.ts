@@ -84,7 +84,10 @@ export class Node implements NodeService {
     const now = (): number => clock.now();
     const setbacks = new SetbackDetector({ now, wallTime: ports.wallTime ?? ports.timeOfDay ?? now });
     this.turns = new Turns({
-      ...{ self: options.id, storage, transport, clock },
+      self: options.id,
+      storage,
+      transport,
+      clock,
       groupFor: (message, now) => this.groups.for(message, now),
       piggyback: (messages, now) => this.heartbeats.piggyback(messages, now),
       afterTurn: (groups) => {
@@ -124,7 +127,10 @@ export class Node implements NodeService {
     };
     storage.onSynced = (elapsedMs) => this.syncs.record(elapsedMs);
     this.heartbeats = new NodeHeartbeats({
-      ...{ self: this.id, boot: this.boot, directory: options.directoryNumber, clock },
+      self: this.id,
+      boot: this.boot,
+      directory: options.directoryNumber,
+      clock,
       intervalMs: options.limits.electionTimeoutMs / 4,
       silenceMs: () => this.groups.zero.group.raft.view.silenceMs,
       peers: () => this.servers.map(({ id }) => id),
@@ -141,7 +147,10 @@ export class Node implements NodeService {
     const { groups } = this;
     const quiescent = new QuiescentGroups({ clock, groups, wake, isLost: (peer) => this.heartbeats.isLost(peer) });
     this.balancer = new LeaderBalancer({
-      ...{ self: this.id, clock, random: ports.random, groups: this.groups },
+      self: this.id,
+      clock,
+      random: ports.random,
+      groups: this.groups,
       wake,
       isAlive: (id) => this.heartbeats.isAlive(id) && this.health.stalledMs(id) === 0,
     });

@@ -142,7 +142,8 @@ function captureSettings({ settings }: StoreState): SectionWriter {
 }
 
 function restoreSettings({ state, count }: Destination): ItemDecoder {
-  const [min, max] = [Object.keys(storedSettings(defaultSettings)).length, Object.keys(defaultSettings).length];
+  const min = Object.keys(storedSettings(defaultSettings)).length;
+  const max = Object.keys(defaultSettings).length;
   if (count < min || count > max) throw new CorruptError(`${count} settings, not ${min} to ${max}`);
   const stored = new ByteWriter();
   return fixedItems(

@@ -64,12 +64,14 @@ export function scanUnion<Key>(
   { start, end }: { readonly start: Key; readonly end: Key | null },
   visit: (key: Key) => boolean,
 ): void {
-  const [first, second] = [sets[0].from(start), sets[1].from(start)];
+  const first = sets[0].from(start);
+  const second = sets[1].from(start);
   const next = (keys: IterableIterator<Key>): Key | null => {
     const result: IteratorResult<Key, unknown> = keys.next();
     return result.done === true || (end !== null && order(result.value, end) >= 0) ? null : result.value;
   };
-  let [left, right] = [next(first), next(second)];
+  let left = next(first);
+  let right = next(second);
   while (left !== null || right !== null) {
     const isLeft = right === null || (left !== null && order(left, right) < 0);
     const key = isLeft ? left : right;
@@ -139,7 +141,8 @@ const remove = { delete: true };
 
 /** Deletes in one pass over the range of `sorted`. Falls back to single deletes if most keys in the range stay. */
 function deleteAll<Key>(tree: sortedBtree<Key, undefined>, sorted: readonly Key[]): void {
-  const [first, last] = [sorted[0], sorted.at(-1)];
+  const first = sorted[0];
+  const last = sorted.at(-1);
   let deleted = 0;
   let skipped = 0;
   if (first !== undefined && last !== undefined && sorted.length >= bulkKeysMin) {

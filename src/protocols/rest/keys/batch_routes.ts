@@ -67,7 +67,8 @@ function bytesOf(parts: readonly Uint8Array[]): number {
 
 /** Parses all operations before any runs, so that an invalid request has no effect. */
 async function operationsOf(value: unknown, exchange: Exchange): Promise<readonly BatchItem[]> {
-  const [operationsMax, warn] = [exchange.context.limits.queriesMax, warnAbout(exchange)];
+  const operationsMax = exchange.context.limits.queriesMax;
+  const warn = warnAbout(exchange);
   const operations = isRecord(value) ? value["ops"] : undefined;
   if (!isRecord(value) || !Array.isArray(operations) || Object.keys(value).length !== 1) {
     throw invalid('the body is not {"ops":[…]}');

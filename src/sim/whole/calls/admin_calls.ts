@@ -124,15 +124,22 @@ export const adminRouteCalls = {
 const etcdAdminCalls: Readonly<Record<string, CallDraw>> = {
   "KV/Compact": (draw) => etcdCompaction(draw, draw.revision()),
   "Auth/AuthStatus": (draw) => ({
-    ...{ ...etcdCall(draw, "Auth/AuthStatus", {}), needs: rootOnly, isOfCluster: true, isStale: true },
+    ...etcdCall(draw, "Auth/AuthStatus", {}),
+    needs: rootOnly,
+    isOfCluster: true,
+    isStale: true,
     expect: ({ policy }) => ({ enabled: policy.enabled, authRevision: policy.revision }),
   }),
   "Auth/UserList": (draw) => ({
-    ...{ ...etcdCall(draw, "Auth/UserList", {}), needs: rootOnly, isOfCluster: true },
+    ...etcdCall(draw, "Auth/UserList", {}),
+    needs: rootOnly,
+    isOfCluster: true,
     expect: ({ policy }) => ({ users: [...policy.users.keys()].sort() }),
   }),
   "Auth/RoleList": (draw) => ({
-    ...{ ...etcdCall(draw, "Auth/RoleList", {}), needs: rootOnly, isOfCluster: true },
+    ...etcdCall(draw, "Auth/RoleList", {}),
+    needs: rootOnly,
+    isOfCluster: true,
     expect: ({ policy: { roles } }) => ({ roles: oneOf([...roles.keys()].sort(), [...roles.keys(), "root"].sort()) }),
   }),
   "Auth/UserGet"(draw) {
@@ -142,7 +149,8 @@ const etcdAdminCalls: Readonly<Record<string, CallDraw>> = {
   "Auth/RoleGet"(draw) {
     const role = draw.of(roleNames);
     return {
-      ...{ ...etcdCall(draw, "Auth/RoleGet", { role }), isOfCluster: true },
+      ...etcdCall(draw, "Auth/RoleGet", { role }),
+      isOfCluster: true,
       needs: ({ roles }) => roles.includes(role),
       expect({ policy }) {
         const own = policy.roles.get(role)?.filter(({ space }) => space === draw.session.space);

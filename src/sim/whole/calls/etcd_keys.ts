@@ -94,7 +94,8 @@ export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
       draw.some(1, 3, () => draw.lease()),
     ),
   "Lease/LeaseTimeToLive"(draw) {
-    const [id, keys] = [draw.lease(), draw.chance(0.6)];
+    const id = draw.lease();
+    const keys = draw.chance(0.6);
     const keysIn = (store: ReferenceStore): readonly string[] => (keys ? store.keysOn(id) : []);
     return {
       ...etcdCall(draw, "Lease/LeaseTimeToLive", { ID: etcdLeaseIdOf(id), keys }),
@@ -204,7 +205,10 @@ export function renewLeases(draw: Draws, ids: readonly number[]): readonly Call[
   return ids.map((id, at) => {
     const command = { kind: "lease", request: { kind: "renew", id } } as const;
     return {
-      ...{ ...call, input: id, send: async () => (await responses)[at], needs: mayRun(command) },
+      ...call,
+      input: id,
+      send: async () => (await responses)[at],
+      needs: mayRun(command),
       tolerates: ids.length > 1 ? ["FORBIDDEN"] : [],
       expect(store) {
         const { lease } = store.execute(command);
@@ -242,7 +246,10 @@ function compareOf(draw: Draws, { key, end, target, relation, operand }: Conditi
   const lease = typeof operand === "number" && relation.endsWith("=") ? etcdLeaseIdOf(operand) : 0;
   return drawMessage(draw, Compare, {
     ...etcdRangeOf(end === undefined ? { key } : { start: key, end }),
-    ...{ result: relations.indexOf(relation), target: targets.indexOf(target), create_revision: 0, mod_revision: 0 },
+    result: relations.indexOf(relation),
+    target: targets.indexOf(target),
+    create_revision: 0,
+    mod_revision: 0,
     [target]: target === "lease" ? lease : typeof operand === "number" ? operand : valueBytes(operand),
   });
 }

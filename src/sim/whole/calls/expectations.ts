@@ -166,7 +166,8 @@ export function expectLease(
       return needsOneKey(store) ? store.keysOn(id).some(isReadable) : store.keysOn(id).every(isReadable);
     },
     expect(store) {
-      const [lease, keys] = [store.leases.get(id), store.keysOn(id).filter((key) => key >= start)];
+      const lease = store.leases.get(id);
+      const keys = store.keysOn(id).filter((key) => key >= start);
       if (!needsOneKey(store)) return formOf(lease, pageOf(keys, limit), store);
       const firstKeys = readableParts(draw, keys).flatMap((part) => part.slice(0, 1));
       const forms = firstKeys.map((key) => formOf(lease, { page: [key], last: key }, store));

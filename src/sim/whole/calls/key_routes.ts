@@ -35,7 +35,10 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
   "PUT /v1/kv": (draw) => writeKey(draw, "query", draw.put()),
   "GET /v1/kv"(draw) {
     if (draw.chance(0.3)) return getKey(draw, "query");
-    const [range, moment, limit, keysOnly] = [draw.range(), draw.moment(), draw.limit(), draw.chance(0.2)];
+    const range = draw.range();
+    const moment = draw.moment();
+    const limit = draw.limit();
+    const keysOnly = draw.chance(0.2);
     const count = draw.chance(0.2);
     const query = { ...keyParameters(range), ...moment, limit, keys_only: keysOnly, count };
     const expectation = expectRead(draw, range, moment, (found, header) => ({
@@ -118,7 +121,9 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
     };
   },
   "GET /v1/leases/{id}"(draw) {
-    const [id, limit, start] = [draw.lease(), draw.limit(), draw.chance(0.3) ? draw.key() : ""];
+    const id = draw.lease();
+    const limit = draw.limit();
+    const start = draw.chance(0.3) ? draw.key() : "";
     return {
       ...routeCall(draw, "GET /v1/leases/{id}", { name: id, query: { limit, start } }),
       ...expectLease(draw, { id, limit, start }, (lease, { page, last }, store) => {
@@ -129,7 +134,9 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
   },
   "GET /v1/history"(draw) {
     if (draw.chance(0.5)) return listChanges(draw);
-    const [key, limit, { consistency, revision: below, at }] = [draw.key(), draw.limit(), draw.moment()];
+    const key = draw.key();
+    const limit = draw.limit();
+    const { consistency, revision: below, at } = draw.moment();
     const { times } = draw.session.cluster.ledger.of(draw.session.space);
     const call = routeCall(draw, "GET /v1/history", { query: { key, limit, consistency, below, at } });
     if (at !== undefined) {
@@ -172,9 +179,12 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
 /** One call for each operation of the batch. */
 export function batchCalls(draw: Draws, operations: readonly Operation[]): readonly Call[] {
   const batch = routeCall(draw, "POST /v1/batch", { body: { ops: operations.map(operationJson) } });
-  const [response, sequence] = [batch.send() as Promise<{ readonly results: readonly unknown[] }>, { position: 0 }];
+  const response = batch.send() as Promise<{ readonly results: readonly unknown[] }>;
+  const sequence = { position: 0 };
   return operations.map((operation, at): Call => ({
-    ...{ name: `operation ${at + 1} of a batch`, input: operation, sequence },
+    name: `operation ${at + 1} of a batch`,
+    input: operation,
+    sequence,
     async send() {
       const result = (await response).results[at];
       const error = errorFromJson(result, { code: "INTERNAL" });
@@ -250,11 +260,10 @@ function lists(tags: Tags, modRevision: number): boolean | null {
 }
 
 function getKey(draw: Draws, place: KeyPlace): Call {
-  const [key, moment] = [draw.key(), draw.moment()];
-  const [match, noneMatch] = [
-    drawTags(draw, key),
-    draw.session.options.triesAllNodes === true ? null : drawTags(draw, key),
-  ];
+  const key = draw.key();
+  const moment = draw.moment();
+  const match = drawTags(draw, key);
+  const noneMatch = draw.session.options.triesAllNodes === true ? null : drawTags(draw, key);
   return {
     ...keyCall(draw, ["GET", place, key], { query: moment, headers: conditionalHeaders(match, noneMatch) }),
     ...expectRead(draw, { key }, moment, ([found]) => {
@@ -262,8 +271,11 @@ function getKey(draw: Draws, place: KeyPlace): Call {
       const { createRevision, modRevision, version, lease } = found.version;
       if (lists(match, modRevision) === false) return { error: "PRECONDITION_FAILED", revision: modRevision };
       const headers = {
-        ...{ etag: `"${modRevision}"`, "x-proa-mod-revision": `${modRevision}`, "x-proa-lease": `${lease}` },
-        ...{ "x-proa-create-revision": `${createRevision}`, "x-proa-version": `${version}` },
+        etag: `"${modRevision}"`,
+        "x-proa-mod-revision": `${modRevision}`,
+        "x-proa-lease": `${lease}`,
+        "x-proa-create-revision": `${createRevision}`,
+        "x-proa-version": `${version}`,
       };
       return lists(noneMatch, modRevision) === true
         ? { status: 304, headers }

@@ -101,7 +101,8 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     };
   },
   range(draw) {
-    const [range, options] = [draw.range(), { ...draw.moment(), limit: draw.limit(), keysOnly: draw.chance(0.2) }];
+    const range = draw.range();
+    const options = { ...draw.moment(), limit: draw.limit(), keysOnly: draw.chance(0.2) };
     return {
       input: { range, options },
       send: (client, limits) => client.range(selectionOf(range), { ...limits, ...options }),
@@ -113,10 +114,8 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     };
   },
   scan(draw) {
-    const [range, options] = [
-      draw.range(),
-      { ...draw.moment(), consistency: "linearizable", limit: draw.limit() } as const,
-    ];
+    const range = draw.range();
+    const options = { ...draw.moment(), consistency: "linearizable", limit: draw.limit() } as const;
     return {
       input: { range, options },
       send: (client, limits) => Array.fromAsync(client.scan(selectionOf(range), { ...limits, ...options })),
@@ -125,7 +124,8 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     };
   },
   search(draw) {
-    const [range, key] = [draw.range(), draw.key()];
+    const range = draw.range();
+    const key = draw.key();
     const text = key.slice(draw.random.integer(0, key.length - 1));
     // Another user gets the readable part of the range, which depends on the policy at each step.
     const search = draw.session.identity.user === "root" ? keyBytes(text.replaceAll("a", "A")) : undefined;
@@ -140,7 +140,9 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     };
   },
   differences(draw) {
-    const [range, from, until] = [draw.range(), draw.revision(), draw.store.revision];
+    const range = draw.range();
+    const from = draw.revision();
+    const until = draw.store.revision;
     return {
       input: { range, from, until },
       send: (client) => Array.fromAsync(differences(client, selectionOf(range), { from, until })),
@@ -204,7 +206,8 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
   },
   // The watchers make the other watches.
   "watch of a future revision"(draw) {
-    const [key, from] = [draw.key(), draw.store.revision + 1_000_000];
+    const key = draw.key();
+    const from = draw.store.revision + 1_000_000;
     return {
       input: { key, from },
       send(client) {
@@ -233,7 +236,8 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
         })),
       };
     }
-    const [key, below] = [draw.key(), draw.chance(0.4) ? draw.revision() : undefined];
+    const key = draw.key();
+    const below = draw.chance(0.4) ? draw.revision() : undefined;
     const options = { below, limit: draw.limit(), consistency: draw.consistency(), times: draw.chance(0.3) };
     return {
       input: { key, options },
@@ -295,7 +299,9 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     };
   },
   "lease.timeToLive"(draw) {
-    const [id, limit, start] = [draw.lease(), draw.limit(), draw.chance(0.5) ? draw.key() : ""];
+    const id = draw.lease();
+    const limit = draw.limit();
+    const start = draw.chance(0.5) ? draw.key() : "";
     return {
       input: { id, limit, start },
       send: (client, limits) => client.lease.timeToLive(id, { ...limits, limit, start: keyBytes(start) }),
@@ -339,7 +345,8 @@ export function callOf(draw: Draws, name: string, { send, ...rest }: LibraryCall
 }
 
 function read(draw: Draws): LibraryCall {
-  const [key, options] = [draw.key(), draw.moment()];
+  const key = draw.key();
+  const options = draw.moment();
   return {
     input: { key, options },
     send: (client, limits) => client.get(keyBytes(key), { ...limits, ...options }),
@@ -424,7 +431,8 @@ function stepOf(operation: Operation): TxnStep {
 function revertOne(draw: Draws): LibraryCall {
   const key = draw.key();
   const [before, after] = [draw.revision(), Infinity].map((at) => draw.store.find(spanOf({ key }), at)[0]?.version);
-  const [bytes, ifRevision] = [keyBytes(key), after?.modRevision ?? 0];
+  const bytes = keyBytes(key);
+  const ifRevision = after?.modRevision ?? 0;
   const command =
     before === undefined
       ? ({ kind: "delete", key, ifRevision } as const)

@@ -123,8 +123,15 @@ export class CallChecker {
     const { trace, timeline, ledger, hosts } = this.world;
     const space = call.isOfCluster === true ? defaultSpace : client.space;
     const record: CallRecord = {
-      ...{ number: this.records.length, call, identity: client.identity, space, startedAt: timeline.now },
-      ...{ reference: ledger.of(space).reference, floors: this.floorsOf(space), outcome: "unknown", effects: [] },
+      number: this.records.length,
+      call,
+      identity: client.identity,
+      space,
+      startedAt: timeline.now,
+      reference: ledger.of(space).reference,
+      floors: this.floorsOf(space),
+      outcome: "unknown",
+      effects: [],
       stalePolicy: 0,
       mayLackAnnotations: this.mayLackAnnotations(space),
     };
@@ -230,7 +237,8 @@ export class CallChecker {
     this.counters[effects.length > 0 ? "applied" : "answered"]++;
     check(this.isAllowed(record), "U4", () => `${nameOf(record)} got a result, which every policy in force forbids`);
     if (position === null) return;
-    const [before, after] = [reference.stateAt(position - 1), reference.stateAt(position)];
+    const before = reference.stateAt(position - 1);
+    const after = reference.stateAt(position);
     if (after.policy !== before.policy && after.policy.revokes && after.policy.enabled)
       ledger.revokedFloor = Math.max(ledger.revokedFloor, after.policy.revision);
     const other = this.authors.get(after) ?? record;
@@ -268,7 +276,8 @@ export function runAt(
   position: number,
 ): { readonly expected: unknown; readonly effect: "none" | "next" | "other" } {
   const before = reference.stateAt(position);
-  const [store, next] = [before.copy(), reference.states[position + 1] ?? before];
+  const store = before.copy();
+  const next = reference.states[position + 1] ?? before;
   store.entry = next.entry;
   const expected = call.expect?.(store, next);
   return {

@@ -38,7 +38,8 @@ export function checkEffects(checker: CallChecker, reference: Reference): void {
   };
 
   for (let position = 1; position <= reference.position; position++) {
-    const [before, after] = [reference.stateAt(position - 1), reference.stateAt(position)];
+    const before = reference.stateAt(position - 1);
+    const after = reference.stateAt(position);
     const changesKeys = changesAt(position).some(
       ({ key, cause, annotation }) => annotation !== null || (key >= firstKey && cause !== "expiry"),
     );

@@ -95,7 +95,8 @@ export class WatchCheck {
       this.heardAt = this.client.cluster.timeline.now;
       const changes = unseen.filter((change) => change.revision === revision);
       const expected = changes.map((change) => {
-        const [whole, bare] = [this.eventOf(change), this.eventOf({ ...change, previous: null })];
+        const whole = this.eventOf(change);
+        const bare = this.eventOf({ ...change, previous: null });
         return !this.filter.previous ? bare : revision <= compactedRevision ? oneOf(whole, bare) : whole;
       });
       check(matches(expected, events), "U5", () => `${text()} instead of ${show(expected)}`);

@@ -26,14 +26,19 @@ const eventForms: Readonly<Record<WatcherKind, EventOf>> = {
   library: ({ key, version, previous, author, annotation }) => ({
     author: author || undefined,
     ...messageOf({ annotation }),
-    ...{ kind: version === null ? "delete" : "put", key: keyBytes(key) },
-    ...{ now: itemOf({ key, version }), previous: itemOf({ key, version: previous }) },
+    kind: version === null ? "delete" : "put",
+    key: keyBytes(key),
+    now: itemOf({ key, version }),
+    previous: itemOf({ key, version: previous }),
   }),
   rest: ({ key, version, previous, revision, author, annotation }) => ({
     author: author || undefined,
     ...annotationFieldsOf({ annotation }),
-    ...{ type: version === null ? "delete" : "put", ...keyFields({ key }), mod_revision: revision },
-    ...{ ...versionJson(version), previous: versionJson(previous) },
+    type: version === null ? "delete" : "put",
+    ...keyFields({ key }),
+    mod_revision: revision,
+    ...versionJson(version),
+    previous: versionJson(previous),
   }),
   etcd: ({ key, version, previous, revision }) => ({
     type: version === null ? 1 : 0,
