@@ -3,7 +3,7 @@ import type { Mutant } from "./mutant.ts";
 
 export const restartMutants: readonly Mutant[] = [
   mutant("every start keeps a port that the last one opened", {
-    find: "last !== null && given.typed.existing === true",
+    find: "last !== null && inherits(given)",
     replace: "last !== null",
   }),
   mutant("a new certificate keeps accepting plaintext", {
