@@ -6,6 +6,7 @@ import { Database } from "bun:sqlite";
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
+  appendFileSync,
   chmodSync,
   existsSync,
   mkdirSync,
@@ -13,12 +14,14 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { isBuiltin } from "node:module";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isMachO, signAdHoc, signatureFault } from "./code_signature.ts";
+import { executableNotices, moduleNotices, ownLicense } from "./licenses/products.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
@@ -117,37 +120,53 @@ interface Compilation {
  */
 export function compile({ target, outfile, flags = [] }: Compilation): string | null {
   // The executable embeds its source map, so the separate file is discarded.
-  return runBuilder(outfile, (built) => [...compilerArguments(target, built), ...flags]);
+  return replaceFile(outfile, (built) => {
+    runCompiler(outfile, [...compilerArguments(target, built), ...licenseAssets(dirname(built)), ...flags]);
+  });
+}
+
+/** Writes the licences to `directory`, and returns the flags that embed them. Only `proa version --licenses` reads them. */
+function licenseAssets(directory: string): string[] {
+  return Object.entries({ LICENSE: ownLicense(), THIRD_PARTY_NOTICES: executableNotices() }).map(([name, text]) => {
+    writeFileSync(join(directory, name), text);
+    return `--asset=${join(directory, name)}`;
+  });
 }
 
 /** Bundles all sources into one file with a shebang line for Deno. */
 function bundle(outfile: string): void {
   const shebang = "--banner=#!/usr/bin/env -S deno run --allow-all";
-  runBuilder(outfile, (built) => [
-    "build",
-    "cli/deno.ts",
-    "--target=node", // allows node:* imports without Bun's APIs
-    "--format=esm",
-    "--minify-syntax",
-    "--minify-whitespace",
-    shebang,
-    versionDefinition(),
-    `--outfile=${built}`,
-  ]);
+  replaceFile(outfile, (built) => {
+    runCompiler(outfile, [
+      "build",
+      "cli/deno.ts",
+      "--target=node", // allows node:* imports without Bun's APIs
+      "--format=esm",
+      "--minify-syntax",
+      "--minify-whitespace",
+      shebang,
+      versionDefinition(),
+      `--outfile=${built}`,
+    ]);
+    // The licences are too long for an argument of the compiler. cli/commands/version.ts calls this function.
+    const licenses = JSON.stringify([ownLicense(), moduleNotices()]);
+    appendFileSync(built, `\nfunction bundledLicenses() { return ${licenses}; }\n`);
+  });
   chmodSync(outfile, 0o755);
 }
 
-/** Runs the compiler of Bun, and moves its output to `outfile`. Returns the result of {@link repairSignature}. */
-function runBuilder(outfile: string, argumentsFor: (built: string) => readonly string[]): string | null {
+function runCompiler(outfile: string, args: readonly string[]): void {
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: root, encoding: "utf8" });
+  if (status !== 0) throw new Error(`Cannot build ${outfile}: ${stdout}${stderr}`);
+}
+
+/** Lets `write` create a file in a temporary directory, and moves it to `outfile`. Returns the result of {@link repairSignature}. */
+function replaceFile(outfile: string, write: (built: string) => void): string | null {
   const temporary = join(dirname(outfile), `.build-${process.pid}`);
   const built = join(temporary, `proa${/\.(?:exe|mjs)$/.exec(outfile)?.[0] ?? ""}`);
   mkdirSync(temporary, { recursive: true });
   try {
-    const { status, stdout, stderr } = spawnSync(process.execPath, argumentsFor(built), {
-      cwd: root,
-      encoding: "utf8",
-    });
-    if (status !== 0) throw new Error(`Cannot build ${outfile}: ${stdout}${stderr}`);
+    write(built);
     const fault = repairSignature(built, outfile);
     renameSync(built, outfile);
     return fault;
@@ -208,20 +227,23 @@ function buildVersion(): string {
   return status === 0 ? `${packageVersion}+${stdout.trim()}` : packageVersion;
 }
 
-/** A hash of the names and contents of all inputs. Modification times do not survive a checkout. */
+/** A hash of the names and contents of all inputs. The modification times of sources do not survive a checkout. */
 function fingerprint(): string {
   const hash = createHash("sha256");
-  const files = ["package.json", "package-lock.json", "tsconfig.json", "scripts/build.ts", "scripts/code_signature.ts"];
-  for (const folder of ["src", "cli"]) {
+  const scripts = ["build.ts", "code_signature.ts", "package/notices.mjs", "page_packages.json"];
+  const files = ["package.json", "package-lock.json", "tsconfig.json", ...scripts.map((name) => `scripts/${name}`)];
+  for (const folder of ["src", "cli", "scripts/licenses"]) {
     for (const name of readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })) {
-      if (name.endsWith(".ts")) files.push(join(folder, name));
+      if (/\.(?:ts|json|txt)$/.test(name)) files.push(join(folder, name));
     }
   }
   for (const file of files.sort()) {
     const content = readFileSync(join(root, file));
     hash.update(`${file}\0${content.length}\0`).update(content);
   }
-  return hash.update(`${Bun.version}\0${buildVersion()}`).digest("hex");
+  // A Bun that a user has relinked can have the same version and revision as the original.
+  const { size, mtimeMs } = statSync(process.execPath);
+  return hash.update(`${Bun.version}\0${size}\0${mtimeMs}\0${buildVersion()}`).digest("hex");
 }
 
 /** Runs `action` while no other process does; the operating system frees the lock of a process that was killed. */

@@ -17,12 +17,12 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, relative, resolve, sep } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { compile, packageVersion, SigningError } from "./build.ts";
 import { pageIsCurrent } from "./build_page.ts";
-import { thirdPartyNotices } from "./package/notices.mjs";
+import { executableNotices } from "./licenses/products.ts";
 
 /** The platforms of a release, as its file names spell them. */
 const platforms = [
@@ -53,11 +53,11 @@ export const archived = [
 ];
 
 /** Writes a whole release to `directory` and returns the names of its executables. */
-async function buildRelease(directory: string, wanted: readonly Platform[]): Promise<readonly string[]> {
+function buildRelease(directory: string, wanted: readonly Platform[]): readonly string[] {
   mkdirSync(directory, { recursive: true });
   const names = wanted.flatMap((platform) => buildPlatform(directory, platform) ?? []);
   writeArchive(directory);
-  writeFileSync(join(directory, "THIRD_PARTY_NOTICES"), await executableNotices());
+  writeFileSync(join(directory, "THIRD_PARTY_NOTICES"), executableNotices());
   for (const name of ["LICENSE", "install.sh"]) cpSync(join(root, name), join(directory, name));
   const files = readdirSync(directory).sort();
   const sums = files.map((name) => `${sha256(join(directory, name))}  ${name}\n`);
@@ -172,15 +172,6 @@ function hasGlibc(): boolean {
   return typeof header === "object" && header !== null && "glibcVersionRuntime" in header;
 }
 
-/** The licences of the runtime and of all packages that the sources of the executable reach. */
-async function executableNotices(): Promise<string> {
-  const { metafile } = await Bun.build({ entrypoints: [join(root, "cli", "bun.ts")], target: "bun", metafile: true });
-  const files = Object.keys(metafile?.inputs ?? {}).map((path) => relative(root, path).replaceAll(sep, "/"));
-  const runtime = `Bun ${Bun.version} (MIT), which links JavaScriptCore (LGPL-2) and the other libraries listed at
-https://github.com/oven-sh/bun/blob/main/LICENSE.md\n`;
-  return thirdPartyNotices("The executable", files, [runtime]);
-}
-
 function sha256(file: string): string {
   return createHash("sha256").update(readFileSync(file)).digest("hex");
 }
@@ -192,18 +183,18 @@ function prepareDirectory(out: string | undefined): string {
   return resolve(out ?? defaultDirectory);
 }
 
-async function main(): Promise<void> {
+function main(): void {
   const { values } = parseArgs({ options: { only: { type: "string" }, out: { type: "string" } } });
   if (values.only !== undefined && values.only !== "host") throw new Error("Cannot release: --only takes host");
   const wanted = values.only === "host" ? [hostPlatform()] : platforms;
   const directory = prepareDirectory(values.out);
   if (!pageIsCurrent()) throw new Error("Cannot release: the dashboard bundle is out of date; run npm run release");
-  for (const name of await buildRelease(directory, wanted)) console.log(join(directory, name));
+  for (const name of buildRelease(directory, wanted)) console.log(join(directory, name));
 }
 
 if (import.meta.main) {
   try {
-    await main();
+    main();
   } catch (error) {
     console.error(error instanceof Error ? error.message : error);
     process.exitCode = 1;

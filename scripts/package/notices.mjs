@@ -1,28 +1,47 @@
-/** The licences of the packages that the executable and the npm package contain. */
+/** The licences of the packages that the executable, the bundle for Deno and the npm package contain. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "./settings.mjs";
+import { fileURLToPath } from "node:url";
 
-const sameLicence = "The package has no licence file. The text of its licence is given for other packages here.";
+// settings.mjs would load esbuild into every test that needs the executable.
+const root = fileURLToPath(new URL("../..", import.meta.url));
+
+/** Reads a file of `scripts/licenses/texts`. */
+export function licenseText(name) {
+  return readFileSync(join(root, "scripts", "licenses", "texts", name), "utf8");
+}
 
 /** Covers the dashboard and the packages of `files`, whose paths are relative to the root. `others` come first. */
 export function thirdPartyNotices(product, files, others = []) {
   const inPage = JSON.parse(readFileSync(join(root, "scripts", "page_packages.json"), "utf8"));
-  const notices = noticesOf([...files, ...inPage.map((name) => `node_modules/${name}`)]);
-  return [`${product} contains:\n`, ...others, ...notices].join(`\n${"-".repeat(80)}\n\n`);
+  const paths = [...files, ...inPage.map((name) => `node_modules/${name}`)];
+  const folders = new Set(paths.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []));
+  const components = [...others, ...[...folders].sort().map(packageIn)];
+  return [`${product} contains:\n`, ...sectionsOf(components)].join(`\n${"-".repeat(80)}\n\n`);
 }
 
-function noticesOf(files) {
-  const folders = new Set(files.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []));
-  const seen = new Map();
-  return [...folders].sort().map((folder) => {
-    const read = (name) => readFileSync(join(root, folder, name), "utf8").trim();
-    const { name, version, license = "see below" } = JSON.parse(read("package.json"));
-    const texts = readdirSync(join(root, folder)).filter((file) => /^(licen[cs]e|copying|notice)/i.test(file));
-    if (texts.length === 0 && !["Apache-2.0", "MIT"].includes(license)) throw new Error(`${name} has no licence file`);
-    const text = texts.map(read).join("\n\n") || sameLicence;
-    const first = seen.get(text);
-    if (first === undefined && texts.length > 0) seen.set(text, name);
-    return `${name} ${version} (${license})\n\n${first === undefined ? text : `The text is the same as for ${first}.`}\n`;
+function packageIn(folder) {
+  const read = (name) => readFileSync(join(root, folder, name), "utf8");
+  const { name, version, author, license = "see below" } = JSON.parse(read("package.json"));
+  const component = { name: `${name} ${version}`, license };
+  const files = readdirSync(join(root, folder)).filter((file) => /^(licen[cs]e|copying|notice)/i.test(file));
+  if (files.length > 0) return { ...component, texts: files.sort().map(read) };
+  // The text of the MIT and BSD licences includes a copyright line, which only the package can supply.
+  if (license !== "Apache-2.0" || author === undefined) throw new Error(`${name} has no licence file`);
+  const note = `The package has no licence file. Its author is ${author.name ?? author}.`;
+  return { ...component, note, texts: [licenseText("apache_2.0.txt")] };
+}
+
+/** Each text appears once, and later components refer to it. */
+function sectionsOf(components) {
+  const owners = new Map();
+  return components.map(({ name, license, note, texts }) => {
+    const paragraphs = texts.map((untrimmed) => {
+      const text = untrimmed.replace(/^\s*\n/, "").trimEnd();
+      if (owners.has(text)) return `The licence text is given above, under ${owners.get(text)}.`;
+      owners.set(text, name);
+      return text;
+    });
+    return `${[`${name} (${license})`, note ?? [], paragraphs].flat().join("\n\n")}\n`;
   });
 }

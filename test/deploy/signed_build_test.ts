@@ -4,20 +4,18 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { signatureFault } from "../../scripts/code_signature.ts";
+import { copyBuildScripts } from "../helpers/build_scripts.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { signatureCommand, signedFile } from "./mach_o.ts";
 
-const scripts = join(import.meta.dir, "../../scripts");
 const compiler = '#!/bin/sh\nfor word; do case $word in --outfile=*) cp compiled "${word#*=}" ;; esac; done\n';
 
 /** Builds in `home`, on a system that calls itself `platform`, with a compiler that writes `compiled`. */
 function build(home: string, platform: string, compiled: Buffer): Promise<Finished> {
   for (const folder of ["scripts", "src/ui", "cli"]) fs.mkdirSync(join(home, folder), { recursive: true });
-  for (const name of ["build.ts", "code_signature.ts"])
-    fs.copyFileSync(join(scripts, name), join(home, "scripts", name));
-  for (const name of ["package.json", "package-lock.json", "tsconfig.json"])
-    fs.writeFileSync(join(home, name), '{ "version": "9.8.7" }');
+  copyBuildScripts(home);
+  for (const name of ["package.json", "tsconfig.json"]) fs.writeFileSync(join(home, name), '{ "version": "9.8.7" }');
   fs.writeFileSync(join(home, "src/ui/bundle.ts"), `// ${Bun.hash(compiled)}`); // another input for another output
   fs.writeFileSync(join(home, "compiled"), compiled, { mode: 0o755 });
   fs.writeFileSync(join(home, "compiler"), compiler, { mode: 0o755 });

@@ -2,11 +2,9 @@
 import { expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
+import { copyBuildScripts } from "../helpers/build_scripts.ts";
 import { type Finished, run, type RunOptions } from "../helpers/run.ts";
-
-const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
 /** Says what it was built with, and what it was told by the environment and the directory that it was started in. */
 const program = `
@@ -30,15 +28,13 @@ async function inSources(
   const home = fs.mkdtempSync(join(tmpdir(), "proa build "));
   try {
     for (const folder of ["scripts", "src", "cli"]) fs.mkdirSync(join(home, folder));
-    for (const name of ["build.ts", "code_signature.ts"])
-      fs.copyFileSync(join(root, "scripts", name), join(home, "scripts", name));
+    copyBuildScripts(home);
     fs.writeFileSync(join(home, "scripts", "build_page.ts"), "");
     fs.writeFileSync(join(home, "cli", "bun.ts"), program);
     fs.writeFileSync(join(home, "cli", "deno.ts"), portable);
     fs.writeFileSync(join(home, "src", "part.ts"), "");
     fs.writeFileSync(join(home, "src", "other.ts"), "");
     fs.writeFileSync(join(home, "package.json"), '{ "version": "9.8.7", "type": "module" }');
-    fs.writeFileSync(join(home, "package-lock.json"), "{}");
     fs.writeFileSync(join(home, "tsconfig.json"), "{}");
     await body(home, (...args) => run(process.execPath, [join(home, "scripts", "build.ts"), ...args]));
   } finally {
@@ -133,3 +129,19 @@ test("the executable loads no external code or settings, and survives a failed b
     expect(inodeOf(home)).toBe(before);
     expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa", "proa.meta.json"]);
   }));
+
+// macOS and Windows may need a new signature for the modified file.
+test.skipIf(process.platform !== "linux")(
+  "a modified Bun of the same version rebuilds the executable, which then contains that Bun",
+  () =>
+    inSources(async (home, build) => {
+      await build();
+      const modified = join(home, "bun");
+      const marker = "Bun is a fast JavaScript runtime";
+      const bytes = fs.readFileSync(process.execPath);
+      bytes.write("Bun is my own", bytes.indexOf(marker));
+      fs.writeFileSync(modified, bytes, { mode: 0o755 });
+      expect(await run(modified, [join(home, "scripts", "build.ts")])).toMatchObject({ stderr: "built dist/proa\n" });
+      expect(fs.readFileSync(join(home, "dist", "proa")).includes("Bun is my own")).toBe(true);
+    }),
+);

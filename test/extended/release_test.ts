@@ -32,7 +32,7 @@ test("a release for this machine installs and runs", async () => {
       expect(await run("diff", ["-r", join(root, folder), join(unpacked, folder)])).toMatchObject({ status: 0 });
     expect((await run(join(unpacked, "deploy/container/image.sh"), ["--help"])).status).toBe(0);
     const notices = fs.readFileSync(join(release, "THIRD_PARTY_NOTICES"), "utf8");
-    for (const name of ["zod", "preact", "@peculiar/asn1-x509"]) expect(notices).toContain(`\n${name} `);
+    for (const name of ["zod", "preact", "@peculiar/asn1-x509", "BoringSSL"]) expect(notices).toContain(`\n${name} `);
     const installed = await run("sh", [join(release, "install.sh"), "--dir", join(home, "bin")]);
     expect(installed.stdout).toContain("installed proa ");
     // Compatibility (0.3.0): a copy of that installer can install this release.
@@ -42,6 +42,7 @@ test("a release for this machine installs and runs", async () => {
     const version = await run(join(home, "bin", "proa"), ["version"], { cwd: home });
     expect(version.stdout).toContain("proa ");
     expect(version.status).toBe(0);
+    expect((await run(join(home, "bin", "proa"), ["version", "--licenses"])).stdout.endsWith(notices)).toBe(true);
   } finally {
     fs.rmSync(home, { recursive: true });
   }

@@ -24,6 +24,10 @@ export async function expectSmallInstall({ project }: Installed): Promise<void> 
   expect(blocks.reduce((sum, count) => sum + count) * diskBlockBytes).toBeLessThanOrEqual(11 * mebibyte);
   const notices = await Bun.file(join(folder, "dist", "npm", "THIRD_PARTY_NOTICES")).text();
   for (const name of ["@smithy/core", "sorted-btree", "preact"]) expect(notices).toContain(`\n${name} `);
+  expect(notices).not.toContain("JavaScriptCore");
+  const { stdout } = await run(process.execPath, [join(folder, "dist/npm/cli/node.js"), "version", "--licenses"]);
+  expect(stdout).toStartWith(readFileSync(join(folder, "LICENSE"), "utf8"));
+  expect(stdout).toEndWith(notices);
 }
 
 /** Classes that only a node needs. */
