@@ -1,6 +1,7 @@
 #!/bin/sh
-# Makes a container image of proa without a container engine: the executable, the libraries that it is linked with, and a
-# user, as an OCI image layout. The same input gives the same bytes. Needs Linux with ldd, GNU tar, gzip and sha256sum.
+# Makes a container image of proa without a container engine: the executable, the libraries that it is linked with, their
+# licences, and a user, as an OCI image layout. The same input gives the same bytes.
+# Needs Linux with ldd, GNU tar, gzip and sha256sum.
 set -eu
 
 usage() {
@@ -24,6 +25,10 @@ USAGE
 
 # The user inside the image, which owns the data and has no other rights.
 uid=65532
+
+# The OCI label is an SPDX expression for all software in the image. The last term stands for the less common licences.
+licenses='Apache-2.0 AND MIT AND BSD-2-Clause AND BSD-3-Clause AND LGPL-2.0-or-later AND LGPL-2.1-or-later AND MPL-2.0'
+licenses="$licenses AND LicenseRef-usr-share-doc-proa"
 
 main() {
   case ${1-} in -h | --help)
@@ -68,6 +73,10 @@ fail() {
   exit 1
 }
 
+warn() {
+  printf 'image.sh: warning: %s\n' "$1" >&2
+}
+
 # As images name it, from the head of the ELF file.
 architecture_of() {
   case $(od -An -tx1 -j18 -N2 "$1" | tr -d ' ') in
@@ -93,6 +102,11 @@ fill_root() {
       [ -e "$lookup" ] && cp -L "$lookup" "$2$lookup" && chmod 755 "$2$lookup"
     done
   done
+  copied=$(cd "$2" && find . -type f ! -path ./usr/bin/proa | cut -c2- | LC_ALL=C sort)
+  mkdir -p "$2/usr/share/doc/proa"
+  add_proa_licenses "$1" "$2/usr/share/doc/proa"
+  add_library_licenses "$copied" "$2"
+  find "$2/usr/share" -type f -exec chmod 644 {} +
   printf 'root:x:0:0:root:/:/sbin/nologin\nproa:x:%s:%s:proa:/data:/sbin/nologin\n' $uid $uid >"$2/etc/passwd"
   printf 'root:x:0:\nproa:x:%s:\n' $uid >"$2/etc/group"
   printf 'hosts: files dns\n' >"$2/etc/nsswitch.conf"
@@ -100,6 +114,83 @@ fill_root() {
   chmod 644 "$2"/etc/*
   chmod 1777 "$2/tmp"
   chmod 700 "$2/data"
+}
+
+# Writes LICENSE and THIRD_PARTY_NOTICES of the executable $1 to the directory $2.
+add_proa_licenses() {
+  case $1 in /*) program=$1 ;; *) program=./$1 ;; esac
+  status=0
+  # A variable such as PROA_OUTPUT would change the format.
+  # shellcheck disable=SC2016 # the inner shell expands it, because env would take a path with = for a variable
+  env -i LD_LIBRARY_PATH="${LD_LIBRARY_PATH-}" /bin/sh -c 'exec "$0" version --licenses' "$program" \
+    >"$work/licenses" 2>"$work/errors" || status=$?
+  case $status in
+    0)
+      sed '/^=\{80\}$/,$d' "$work/licenses" >"$2/LICENSE"
+      sed '1,/^=\{80\}$/d' "$work/licenses" >"$2/THIRD_PARTY_NOTICES"
+      ;;
+    2) # Compatibility (0.6.0): it rejects the flag. The release's archive has LICENSE two directories above this script.
+      warn "$1 does not contain its licences; distribute the image with LICENSE and THIRD_PARTY_NOTICES of its release"
+      echo 'This version of proa does not contain its notices. See THIRD_PARTY_NOTICES in its release.' >"$2/THIRD_PARTY_NOTICES"
+      tree=$(dirname "$0")/../..
+      if [ -f "$tree/deploy/kubernetes/proa.yaml" ] && [ -f "$tree/LICENSE" ]; then cp "$tree/LICENSE" "$2/LICENSE"; fi
+      ;;
+    *) fail "$1 version --licenses exited with status $status: $(cat "$work/errors")" ;;
+  esac
+}
+
+# Copies the licences of the libraries $1 to the root $2, under their paths on this machine, and writes an index.
+add_library_licenses() {
+  index=$2/usr/share/doc/proa/LIBRARIES
+  printf '%s\n' 'These libraries are unmodified copies from the machine that built this image.' \
+    "The source code of each package is available from that machine's distribution, $(distribution)." '' >"$index"
+  # shellcheck disable=SC2046,SC2086 # these are several words; each call of dpkg-query reads its whole database
+  dpkg-query -S $(paths_of $1) >"$work/owners" 2>/dev/null || :
+  uncovered=''
+  for library in $1; do
+    package='unknown package' texts=''
+    for path in $(paths_of "$library"); do
+      if find_package "$path"; then break; fi
+    done
+    found=''
+    for text in $texts; do
+      [ -f "$text" ] || continue
+      mkdir -p "$2$(dirname "$text")"
+      cp -L "$text" "$2$text"
+      found="$found $text"
+    done
+    printf '%s: %s;%s\n' "$library" "$package" "${found:- no licence text}" >>"$index"
+    [ -n "$found" ] || uncovered="$uncovered $library"
+  done
+  [ -z "$uncovered" ] ||
+    warn "this machine has no licence text for these libraries, so add the texts before you distribute the image:$uncovered"
+}
+
+# The paths under which a package may list these files: /lib can be a link to /usr/lib.
+paths_of() {
+  for file; do readlink -f "$file"; done | sed 'p; s|^/usr||'
+}
+
+distribution() {
+  sed -n 's/^PRETTY_NAME="\{0,1\}\([^"]*\).*/\1/p' /etc/os-release 2>/dev/null | grep . || echo 'whose name is unknown'
+}
+
+# Sets package, a description of the package that owns the file $1, and texts, the paths of its licences.
+find_package() {
+  if owner=$(sed -n "/^diversion /d; \\|: $1\$|s/[,:] .*//p" "$work/owners" | grep -m 1 .); then
+    # shellcheck disable=SC2016 # these are fields of dpkg-query
+    package=$(dpkg-query -W -f '${Package} ${Version}, from the source ${source:Package} ${source:Version}' "$owner")
+    texts=/usr/share/doc/${owner%%:*}/copyright
+    # Debian's copyright files refer to shared copies of the common licences.
+    texts="$texts $(grep -os '/usr/share/common-licenses/[A-Za-z0-9.-]*[A-Za-z0-9]' "$texts" | LC_ALL=C sort -u)"
+  elif owner=$(rpm -qf --qf '%{NAME} %{VERSION}-%{RELEASE} (%{LICENSE}), from the source %{SOURCERPM}' "$1" 2>/dev/null); then
+    package=$owner
+    texts=$(rpm -qf --licensefiles "$1" | grep ^/) || texts=''
+  elif owner=$(apk info --who-owns "$1" 2>/dev/null); then
+    package=${owner##* } texts='' # Alpine's packages contain no licence texts
+  else
+    return 1
+  fi
 }
 
 # Everything belongs to root but the data; names in order and no times, so that the same files are the same layer.
@@ -126,7 +217,7 @@ blob() {
 
 write_config() {
   cat <<CONFIG
-{"architecture":"$architecture","os":"linux","config":{"User":"$uid:$uid","ExposedPorts":{"4001/tcp":{},"4001/udp":{},"5001/tcp":{}},"Env":["PATH=/usr/bin","HOME=/data","PROA_DATA=/data","PROA_LISTEN=0.0.0.0","PROA_LISTEN_SERVICE=0.0.0.0"],"Entrypoint":["/usr/bin/proa"],"Cmd":["node","start"],"Volumes":{"/data":{}},"WorkingDir":"/data","StopSignal":"SIGTERM","Labels":{"org.opencontainers.image.title":"proa","org.opencontainers.image.licenses":"Apache-2.0"}},"rootfs":{"type":"layers","diff_ids":["sha256:$1"]},"history":[{"created_by":"image.sh"}]}
+{"architecture":"$architecture","os":"linux","config":{"User":"$uid:$uid","ExposedPorts":{"4001/tcp":{},"4001/udp":{},"5001/tcp":{}},"Env":["PATH=/usr/bin","HOME=/data","PROA_DATA=/data","PROA_LISTEN=0.0.0.0","PROA_LISTEN_SERVICE=0.0.0.0"],"Entrypoint":["/usr/bin/proa"],"Cmd":["node","start"],"Volumes":{"/data":{}},"WorkingDir":"/data","StopSignal":"SIGTERM","Labels":{"org.opencontainers.image.title":"proa","org.opencontainers.image.licenses":"$licenses"}},"rootfs":{"type":"layers","diff_ids":["sha256:$1"]},"history":[{"created_by":"image.sh"}]}
 CONFIG
 }
 

@@ -1,8 +1,9 @@
 /** Nodes whose listen and advertised addresses differ: on separate networks behind a router, and in containers built from the image. */
-import { cpSync, mkdirSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "bun:test";
+import { executableNotices } from "../../scripts/licenses/products.ts";
 import { obstacle } from "../e2e/namespaces.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
@@ -46,6 +47,9 @@ test.skipIf(imageReason !== null)(
       const bundle = join(directory, "bundle");
       const unpacked = await run("umoci", ["unpack", "--image", `${image}:test`, bundle]);
       expect(unpacked.status).toBe(0);
+      const shipped = (name: string): string => readFileSync(join(bundle, "rootfs/usr/share/doc/proa", name), "utf8");
+      expect(shipped("LICENSE")).toBe(readFileSync(new URL("../../LICENSE", import.meta.url), "utf8"));
+      expect(shipped("THIRD_PARTY_NOTICES")).toBe(executableNotices());
       for (const id of ["1", "2", "3"]) {
         cpSync(join(bundle, "rootfs"), join(directory, id), { recursive: true });
         for (const name of ["proc", "dev"]) mkdirSync(join(directory, id, name), { recursive: true }); // as engines do
