@@ -27,7 +27,7 @@ export const nodeEvent = z.union(
           id: z.string().describe("<boot>-<number>"),
           time: z.iso.datetime().describe("by the clock of the node"),
           node: integer,
-          boot: integer.describe("the number of times the node has started"),
+          boot: integer.describe("identifies one start of the node, as in the status; not a count of starts"),
           term: integer,
           space: z.string(),
           kind: z.literal(kind),

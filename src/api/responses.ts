@@ -162,7 +162,9 @@ export const status = z.object({
     .describe("the ids of the clusters that recoveries have replaced, the newest first"),
   cluster: text,
   node_id: z.int(),
-  boot: number.describe("how often the data directory was opened"),
+  boot: number.describe(
+    "grows with each start of the node, but is not a count: a repair adds 1,000, and after the loss of raft.db continues from the Unix time in milliseconds",
+  ),
   version: text,
   pid: z.int(),
   uptime_ms: number,
