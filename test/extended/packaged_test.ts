@@ -1,6 +1,9 @@
-/** The packed npm package on the oldest supported versions of Node.js: every command and bundle, Jest and the linters. */
+/**
+ * The packed npm package on the oldest supported versions of Node.js: every command and bundle, Jest, the linters
+ * and the oldest supported TypeScript.
+ */
 import { expect, test } from "bun:test";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { play, transcripts } from "../e2e/transcript.ts";
 import { nodeBuild, nodeVersions } from "../helpers/node_builds.ts";
@@ -8,7 +11,7 @@ import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { bundlers, expectBundleToRun } from "../long/bundlers.ts";
 import { clientConsumer, serverConsumer, sourceOf, withConsumerServers } from "../long/consumers.ts";
-import { inProject, modulesIn, obstacleToRegistry, withPackedPackage } from "../long/project.ts";
+import { inProject, modulesIn, obstacleToRegistry, root, withPackedPackage } from "../long/project.ts";
 
 const obstacle = missing(["micromamba"]) ?? (await obstacleToRegistry());
 
@@ -93,6 +96,55 @@ test.skipIf(obstacle !== null)(
         }
       },
       ["publint@0.3.25", "@arethetypeswrong/cli@0.18.5"],
+    ),
+  1_800_000,
+);
+
+const installing = readFileSync(join(root, "docs", "start", "installing.md"), "utf8");
+const oldestTypeScript = /TypeScript (\d+\.\d+) or newer/.exec(installing)?.[1];
+
+/** Each expected error shows that a type has not become `any`. */
+const typedProgram = `
+import { startNode } from "proa";
+import { connect } from "proa/client";
+import { startReplica } from "proa/raft";
+import { simulate } from "proa/raft/testing";
+
+const machine = () => ({ apply: (n: number) => n, query: () => 0, snapshot: () => 0, restore() {} });
+
+export async function main(): Promise<void> {
+  await using node = await startNode({ id: 1, servers: "", data: "" });
+  using client = connect({ endpoints: [node.service] });
+  // @ts-expect-error a value is bytes
+  (await client.get("a"))?.value.toUpperCase();
+  // @ts-expect-error a term is a number
+  (await client.admin.status()).term.toUpperCase();
+  // @ts-expect-error a command is a number
+  await startReplica({ id: 1, servers: "", data: "", machine, onApplied: ({ command }) => command.toUpperCase() });
+  // @ts-expect-error a command is a number
+  simulate({ machine, command: () => "1" });
+}
+`;
+
+test.skipIf(obstacle !== null)(
+  `TypeScript ${oldestTypeScript}, the oldest that the manual names, compiles against every entry point${leftOut(obstacle)}`,
+  () =>
+    inPackedProject(
+      async (project) => {
+        const compiler = join(project, "node_modules", "typescript", "bin", "tsc");
+        expect((await run("node", [compiler, "--version"])).stdout).toStartWith(`Version ${oldestTypeScript}.`);
+        for (const file of ["typed.mts", "typed.cts"]) writeFileSync(join(project, file), typedProgram);
+        for (const settings of [
+          "--module node16 typed.mts typed.cts",
+          "--module esnext --moduleResolution bundler typed.mts",
+          "--module commonjs --moduleResolution node10 typed.cts",
+        ]) {
+          const flags = `--strict --noEmit --target es2022 --lib es2022 --skipLibCheck false ${settings}`.split(" ");
+          const compiled = await run("node", [compiler, ...flags], { cwd: project });
+          expect(compiled, settings).toEqual({ status: 0, stdout: "", stderr: "" });
+        }
+      },
+      [`typescript@~${oldestTypeScript}.0`],
     ),
   1_800_000,
 );
