@@ -1,7 +1,8 @@
 /**
  * Writes docs/reference/library from the declarations and doc comments of the entry points, with TypeDoc: `npm run docs`.
  * An argument names another folder.
- * Fails if a public declaration has no comment, or mentions an undocumented type.
+ * Fails if a public declaration has no comment, mentions a type that its entry point does not export, or is a second
+ * name without `@deprecated`.
  */
 import { join, resolve } from "node:path";
 import { Application, Converter } from "typedoc";

@@ -4,7 +4,7 @@
  */
 import process from "node:process";
 import { Client } from "./client/client.ts";
-import type { ConnectOptions } from "./client/calls.ts";
+import type { CallOptions, ConnectOptions, DeleteResult, LeaseOptions, WriteResult } from "./client/calls.ts";
 import { isOtherContext } from "./client/options.ts";
 import { type EnvironmentOptions, optionsFromEnvironment, otherContextTest } from "./client/environment.ts";
 import { demoServices } from "./demo/demo_services.ts";
@@ -17,9 +17,7 @@ export type {
   ConditionFailed,
   ConnectOptions,
   DeleteResult,
-  DeleteResult as Deleted,
   LeaseOptions,
-  LeaseOptions as Hanging,
   HistoryOptions,
   RangeHistoryOptions,
   RangeOptions,
@@ -31,14 +29,16 @@ export type {
   WatchOptions,
   WatchSelection,
   WriteResult,
-  WriteResult as Written,
 } from "./client/calls.ts";
-export type { Admin, AdminCallOptions, MemberChangeOptions, MemberReference } from "./client/admin.ts";
+export type { Admin, MemberChangeOptions, MemberReference, SpaceVoters } from "./client/admin.ts";
 export type { Conflict } from "./client/apply/conflicts.ts";
 export type { ApplyConflict, ApplyOptions, ApplyResult } from "./client/apply/from_object.ts";
 export type { UndoOptions } from "./client/apply/undo.ts";
 export type { Json as ApiJson } from "./api/types.ts";
+export type { NodeReport } from "./api/node_status.ts";
 export type { Client } from "./client/client.ts";
+export type { Credentials } from "./client/credentials.ts";
+export type { DeleteOptions, PutOptions } from "./client/keys/key_store.ts";
 export { KeyValue, type Bytes, type KeyStamps } from "./client/keys/key_value.ts";
 export type { Consistency } from "./client/operation.ts";
 export type { HistoryRevision, RangeHistoryPage } from "./client/keys/history.ts";
@@ -53,31 +53,42 @@ export type {
   LeasesPage,
 } from "./client/leases/leases.ts";
 export type { Lock, LockOptions } from "./client/leases/lock.ts";
-export type { LockEntry, LockState } from "./client/leases/lock_entries.ts";
+export type { LockEntry, LockOwner, LockState } from "./client/leases/lock_entries.ts";
 export type { LocksOptions } from "./client/leases/lock_listing.ts";
 export type { RegisterOptions, Registration } from "./client/leases/registration.ts";
-export type { OncePerOptions, OncePerResult } from "./client/once_per.ts";
+export type { OncePerJob, OncePerOptions, OncePerResult } from "./client/once_per.ts";
 export { NotAppliedError, UnknownOutcomeError } from "./client/outcomes.ts";
 export type { Selection } from "./client/keys/selection.ts";
-export type { Txn, TxnCondition, TxnOutcome, TxnStep, TxnStepResult } from "./client/keys/txn.ts";
+export type { Txn, TxnComparison, TxnCondition, TxnOutcome, TxnStep, TxnStepResult } from "./client/keys/txn.ts";
 export type { WatchedRevision, WatchEvent } from "./client/watch/watch.ts";
 export type { MirroredState } from "./client/watch/mirror.ts";
 export type { WaitCondition, WaitResult } from "./client/watch/wait_for.ts";
 export type { EnvironmentOptions } from "./client/environment.ts";
 export type { Election, Leader } from "./client/leases/election.ts";
-export { ValidationError, type Schema } from "./client/views/codec.ts";
+export { ValidationError, type Schema, type SchemaIssue, type SchemaResult } from "./client/views/codec.ts";
 export type { FollowObjectOptions, ObjectView } from "./client/views/object_view.ts";
 export type { Entry, FollowOptions, Update, Values, View } from "./client/views/view.ts";
-export type { GrantedLease } from "./wire/mod.ts";
+export type { CompareRelation, GrantedLease } from "./wire/mod.ts";
 export {
   ProaError,
   type Applied,
   type Attempt,
+  type AttemptCause,
   type ErrorCode,
   type ErrorReason,
   type HintPart,
   type Permission,
+  type SuggestedCommand,
 } from "./lib/errors.ts";
+
+/** @deprecated Use {@link CallOptions}. */
+export type AdminCallOptions = CallOptions;
+/** @deprecated Use {@link DeleteResult}. */
+export type Deleted = DeleteResult;
+/** @deprecated Use {@link LeaseOptions}. */
+export type Hanging = LeaseOptions;
+/** @deprecated Use {@link WriteResult}. */
+export type Written = WriteResult;
 
 /**
  * Creates a client for the cluster at `endpoints`. The client connects on its first call, so this succeeds even if the

@@ -8,7 +8,8 @@ import { currentRuntime } from "./runtime/current.ts";
 import type { NodeOptions } from "./server/node_options.ts";
 import { failWithoutSecretsOf } from "./server/secret_options.ts";
 
-export type { NodeOptions };
+export type { EtcdOptions } from "./protocols/etcd/mod.ts";
+export type { BaseNodeOptions, NodeOptions } from "./server/node_options.ts";
 export * from "./connect.ts";
 export { jsonLogger, lineLogger, type LogFields, type Logger, type LogLevel } from "./lib/logger.ts";
 

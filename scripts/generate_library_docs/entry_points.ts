@@ -10,8 +10,6 @@ export interface EntryPoint {
   readonly introduction: string;
   /** The symbols that most readers look for. They come first in their groups, and the others are sorted by name. */
   readonly first: readonly string[];
-  /** Types that public signatures mention although the entry point does not export them, by source file. */
-  readonly mentioned: Readonly<Record<string, readonly string[]>>;
 }
 
 /** A symbol that several entry points export is documented with the first of them. */
@@ -23,16 +21,6 @@ export const entryPoints: readonly EntryPoint[] = [
     purpose: "Read, write and watch keys, take locks, and administer a cluster",
     introduction: "The client, without any server code. [The library guide](../../guides/library.md) has examples.",
     first: ["Client", "ClientLeases", "View", "ObjectView", "Lock", "Election"],
-    mentioned: {
-      "src/api/node_status.ts": ["NodeReport"],
-      "src/client/admin.ts": ["Voters"],
-      "src/client/credentials.ts": ["Credentials"],
-      "src/client/keys/key_store.ts": ["DeleteOptions", "PutOptions"],
-      "src/client/keys/txn.ts": ["ComparisonOperand"],
-      "src/client/once_per.ts": ["Job"],
-      "src/lib/errors.ts": ["AttemptCause", "SuggestedCommand"],
-      "src/wire/txn_codec.ts": ["CompareRelation"],
-    },
   },
   {
     name: "proa",
@@ -41,7 +29,6 @@ export const entryPoints: readonly EntryPoint[] = [
     purpose: "Run a node inside your program. Also exports all of `proa/client`",
     introduction: "Runs a node inside your program. This entry point also exports all of [`proa/client`](client.md).",
     first: ["startNode", "NodeOptions", "NodeHandle"],
-    mentioned: { "src/net/tls/node_tls.ts": ["NodeTlsSettings"], "src/protocols/etcd/settings.ts": ["EtcdOptions"] },
   },
   {
     name: "proa/raft",
@@ -50,7 +37,6 @@ export const entryPoints: readonly EntryPoint[] = [
     purpose: "Replicate your own state machine",
     introduction: "Replicates your own state machine. [The guide](../../guides/state_machines.md) has examples.",
     first: ["startReplica", "ReplicaOptions", "Replica", "StateMachine"],
-    mentioned: { "src/driver/status.ts": ["ReplicaStatus"] },
   },
   {
     name: "proa/raft/testing",
@@ -59,20 +45,11 @@ export const entryPoints: readonly EntryPoint[] = [
     purpose: "Test your state machine in the deterministic simulator",
     introduction: "Runs a state machine of [`proa/raft`](raft.md) in the deterministic simulator.",
     first: ["SimulateOptions"],
-    mentioned: {},
   },
 ];
 
 /** Types that are inferred from schemas. Their pages show the comment and no definition. */
 export const inferredTypes: ReadonlySet<string> = new Set(["ApiJson", "NodeReport", "ReplicaStatus", "Schema"]);
-
-/** Private abbreviations. A signature shows what they stand for. */
-export const abbreviations: ReadonlySet<string> = new Set(["MemberChange", "Options", "Variables"]);
-
-/** Types of which the public signatures pick only these members. */
-export const pickedMembers: Readonly<Record<string, readonly string[]>> = {
-  NodeTlsSettings: ["mode", "clientCertificates"],
-};
 
 export function entryPointNamed(name: string): EntryPoint {
   const entry = entryPoints.find((each) => each.name === name);

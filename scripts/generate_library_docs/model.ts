@@ -1,5 +1,4 @@
 /** Adjusts TypeDoc's model of the library to what a user needs. */
-import { join } from "node:path";
 import {
   type Comment,
   type Context,
@@ -11,28 +10,17 @@ import {
   TypeScript as ts,
   UnionType,
 } from "typedoc";
-import { abbreviations, entryPoints, inferredTypes, pickedMembers } from "./entry_points.ts";
+import { entryPoints, inferredTypes } from "./entry_points.ts";
+import { exportProblems } from "./exports.ts";
 
-/** Names a module as users import it, and adds the types that its signatures mention. */
+/** Names a module as users import it, and checks its exports. */
 export function completeModule(context: Context, module: DeclarationReflection): void {
   if (!module.kindOf(ReflectionKind.Module)) return;
   const path = context.getSymbolFromReflection(module)?.declarations?.[0]?.getSourceFile().fileName ?? "";
   const entry = entryPoints.find(({ source }) => path.endsWith(`/${source}`));
   if (entry === undefined) throw new Error(`${path} is not an entry point`);
   module.name = entry.name;
-  for (const [source, names] of Object.entries(entry.mentioned)) {
-    const file = context.program.getSourceFile(join(import.meta.dirname, "..", "..", source));
-    for (const name of names) {
-      const declaration = file?.statements.filter(isTypeDeclaration).find((each) => each.name.text === name);
-      const symbol = declaration && context.checker.getSymbolAtLocation(declaration.name);
-      if (symbol === undefined) throw new Error(`${source} declares no type ${name}`);
-      context.converter.convertSymbol(context.withScope(module), symbol);
-    }
-  }
-}
-
-function isTypeDeclaration(node: ts.Node): node is ts.InterfaceDeclaration | ts.TypeAliasDeclaration {
-  return ts.isInterfaceDeclaration(node) || ts.isTypeAliasDeclaration(node);
+  for (const problem of exportProblems(context.program, path)) context.logger.error(`${entry.name}: ${problem}`);
 }
 
 /** Uses the type that the source names. The checker would expand `ErrorCode` to all codes, and `Json` to a zod type. */
@@ -40,27 +28,20 @@ export function keepWrittenType(context: Context, property: DeclarationReflectio
   const node = context.getSymbolFromReflection(property)?.declarations?.[0];
   if (node === undefined || !(ts.isPropertySignature(node) || ts.isPropertyDeclaration(node))) return;
   if (node.type === undefined) return;
-  const type = writtenType(context.withScope(property), node.type);
+  const type = context.converter.convertType(context.withScope(property), node.type);
   property.type = property.flags.isOptional ? withoutUndefined(type) : type;
 }
 
 /** The same for parameters and results. */
 export function keepWrittenSignature(context: Context, signature: SignatureReflection, node?: ts.Node): void {
   if (node === undefined || !ts.isFunctionLike(node)) return;
-  const convert = (type: ts.TypeNode): SomeType => writtenType(context.withScope(signature), type);
+  const convert = (type: ts.TypeNode): SomeType => context.converter.convertType(context.withScope(signature), type);
   if (node.type !== undefined) signature.type = convert(node.type);
   if (node.parameters.length !== signature.parameters?.length) return;
   for (const [at, parameter] of signature.parameters.entries()) {
     const type = node.parameters[at]?.type;
     if (type !== undefined) parameter.type = convert(type);
   }
-}
-
-function writtenType(context: Context, node: ts.TypeNode): SomeType {
-  const isAbbreviation = ts.isTypeReferenceNode(node) && abbreviations.has(node.getText());
-  const symbol = isAbbreviation ? context.checker.getSymbolAtLocation(node.typeName) : undefined;
-  const alias = symbol && context.resolveAliasedSymbol(symbol).declarations?.find(ts.isTypeAliasDeclaration);
-  return context.converter.convertType(context, alias?.type ?? node);
 }
 
 function withoutUndefined(type: SomeType): SomeType {
@@ -78,9 +59,7 @@ export function prune(project: ProjectReflection): void {
     if (!symbol.kindOf(ReflectionKind.Class)) delete symbol.extendedTypes;
     delete symbol.implementedTypes;
     const isNoise = (member: DeclarationReflection): boolean =>
-      symbol.kindOf(ReflectionKind.Class)
-        ? member.inheritedFrom !== undefined || member.name === "name"
-        : pickedMembers[symbol.name]?.includes(member.name) === false;
+      symbol.kindOf(ReflectionKind.Class) && (member.inheritedFrom !== undefined || member.name === "name");
     for (const member of symbol.children?.filter((each) => isInferred || isNoise(each)) ?? [])
       project.removeReflection(member);
   }

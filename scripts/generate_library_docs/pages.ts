@@ -73,7 +73,8 @@ function entryPage(): string {
     "These pages list every function, method, option and type of the npm package. Your editor shows the same comments.\n" +
       "To learn the library, begin with [the library guide](../../guides/library.md).",
     ["| Import from | To |", "|---|---|", ...rows].join("\n"),
-    'A name that ends in `?` is optional. A type that is marked "not exported" appears in signatures, but cannot be imported.',
+    "A name that ends in `?` is optional. Each entry point exports every type that its signatures mention. A deprecated name\n" +
+      "[keeps working](../compatibility.md#programs-and-scripts).",
   );
 }
 
@@ -96,7 +97,8 @@ class ModulePage {
       ["Functions and constants", functions],
       ["Main types", main.filter((symbol) => !isError(symbol))],
       ["Errors", types.filter(isError)],
-      ["Other types", types.filter((symbol) => !main.includes(symbol) && !isError(symbol))],
+      ["Other types", types.filter((symbol) => !main.includes(symbol) && !isError(symbol) && !symbol.isDeprecated())],
+      ["Deprecated types", types.filter((symbol) => symbol.isDeprecated())],
     ];
     const filled = groups.filter(([, members]) => members.length > 0);
     return paragraphs(
@@ -104,23 +106,17 @@ class ModulePage {
       notice,
       introduction,
       filled.map(([title, members]) => `- ${title}: ${this.links(members)}`).join("\n"),
-      ...this.reexports(),
+      this.reexports(),
       ...filled.flatMap(([title, members]) => [`## ${title}`, ...members.map((symbol) => this.symbol(symbol))]),
     );
   }
 
-  /** Second names of this module's symbols, and the symbols of other modules, unless all of them are exported. */
-  private reexports(): readonly string[] {
-    const references = (this.module.children ?? []).filter((each) => each.isReference());
-    const targetOf = (each: DeclarationReflection): Reflection =>
-      each.isReference() ? each.getTargetReflectionDeep() : each;
-    const own = references.filter((each) => targetOf(each).parent === this.module);
-    const others = this.module.name === "proa" ? [] : references.filter((each) => !own.includes(each)).map(targetOf);
-    const aliases = own.map((each) => `\`${each.name}\` is ${this.links([targetOf(each)])}`);
-    return [
-      aliases.length === 0 ? "" : `Other names: ${aliases.join(", ")}.`,
-      others.length === 0 ? "" : `Also exports ${this.links(others)}.`,
-    ];
+  /** The symbols of other modules, unless all of them are exported. */
+  private reexports(): string {
+    const targets = (this.module.children ?? []).flatMap((each) =>
+      each.isReference() ? [each.getTargetReflectionDeep()] : [],
+    );
+    return this.module.name === "proa" || targets.length === 0 ? "" : `Also exports ${this.links(targets)}.`;
   }
 
   private symbol(symbol: DeclarationReflection): string {
@@ -219,10 +215,13 @@ class ModulePage {
 
   /** Sets links to symbols as code, and turns the paths of the manual's pages into links. */
   private comment(comment: Comment | undefined): string {
-    const parts = comment?.summary.map((part) =>
+    const deprecation = comment?.getTag("@deprecated")?.content;
+    const warning =
+      deprecation === undefined ? [] : [{ kind: "text", text: " **Deprecated.** " } as const, ...deprecation];
+    const parts = [...(comment?.summary ?? []), ...warning].map((part) =>
       part.kind === "inline-tag" ? { ...part, tag: "@linkcode" as const } : part,
     );
-    const text = this.context.helpers.getCommentParts(parts ?? []);
+    const text = this.context.helpers.getCommentParts(parts).trim();
     return text.replaceAll(/\bdocs\/([\w/]+\.md(?:#[\w-]+)?)/g, "[$1](../../$1)");
   }
 
@@ -249,11 +248,21 @@ function titleOf(declaration: DeclarationReflection): string {
   const name = nameOf(declaration);
   if (parent === undefined) return name;
   if (parent.kindOf(ReflectionKind.Module)) {
-    if (Object.values(entryPointNamed(parent.name).mentioned).flat().includes(name)) return `${name} (not exported)`;
-    return signatures === undefined ? name : `${name}()`;
+    if (signatures !== undefined) return `${name}()`;
+    return spellsMethod(declaration) ? `${name} (type)` : name;
   }
   if (declaration.kindOf(ReflectionKind.Constructor)) return `new ${parent.name}()`;
   return `${parent.name}${name.startsWith("[") ? "" : "."}${name}()`;
+}
+
+/** Whether the heading of a type would have the anchor of a method, as with `ReplicaStatus` and `Replica.status()`. */
+function spellsMethod({ name, parent }: DeclarationReflection): boolean {
+  const owners = parent instanceof DeclarationReflection ? symbolsOf(parent) : [];
+  return owners.some((owner) =>
+    owner.children?.some(
+      (member) => isMethod(member) && `${owner.name}${member.name}`.toLowerCase() === name.toLowerCase(),
+    ),
+  );
 }
 
 /** Names a member of a union by its first field, with the value if that is what tells the members apart. */

@@ -23,21 +23,16 @@ import { unknownFieldError } from "./arguments.ts";
 /** A member's id, name, host or address. */
 export type MemberReference = number | string;
 
-/** The timeout and the abort signal of a call of {@link Admin}. */
-export type AdminCallOptions = CallOptions;
-
 /** The options of a membership change. */
-export interface MemberChangeOptions extends AdminCallOptions {
+export interface MemberChangeOptions extends CallOptions {
   /** Runs the checks and returns the result, but changes nothing. */
-  readonly plan?: boolean | undefined;
-  /** The same as `plan`. */
   readonly dryRun?: boolean | undefined;
+  /** The same as `dryRun`. */
+  readonly plan?: boolean | undefined;
 }
 
-type Options = AdminCallOptions;
-type MemberChange = Promise<Json<"memberChangeResult">>;
 /** The members that replicate a space. */
-type Voters = {
+export type SpaceVoters = {
   /** The voters of the space. With null, the space follows the voters of the cluster. */
   readonly voters?: readonly MemberReference[] | null | undefined;
 };
@@ -52,19 +47,19 @@ const fileTaskWaitMs = 5000;
 export class Admin {
   /** Use `Client.admin`. `clientFor` returns a client whose deadline starts now, and which stops at `signal`. */
   constructor(
-    private readonly clientFor: (options: Options) => HttpClient,
+    private readonly clientFor: (options: CallOptions) => HttpClient,
     private readonly closing?: AbortSignal,
     private readonly platform: Platform = systemPlatform,
     private readonly checkOptions: OptionCheck = optionCheckOf({}),
   ) {}
 
   /** The status of the first node that responds. */
-  status(options?: Options): Promise<NodeReport> {
+  status(options?: CallOptions): Promise<NodeReport> {
     return this.call("GET /api/status", {}, "ask the node for its status", options);
   }
 
   /** Lists the members of the cluster. */
-  members(options?: Options): Promise<Json<"members">> {
+  members(options?: CallOptions): Promise<Json<"members">> {
     return this.call("GET /v1/members", {}, "show the members", options);
   }
 
@@ -75,7 +70,7 @@ export class Admin {
   async addLearner(
     learner: { readonly id: number; readonly replicate: string; readonly service?: string },
     options: MemberChangeOptions = {},
-  ): MemberChange {
+  ): Promise<Json<"memberChangeResult">> {
     this.checkOptions("argument", learner, "learner");
     const { id, replicate, service } = learner;
     const add = {
@@ -87,42 +82,45 @@ export class Admin {
   }
 
   /** Waits until a learner has caught up, and makes it a voter. */
-  async promote(member: MemberReference, options: MemberChangeOptions = {}): MemberChange {
+  async promote(member: MemberReference, options: MemberChangeOptions = {}): Promise<Json<"memberChangeResult">> {
     const promote = await this.idOf(member, options);
     return this.changeMembers({ promote }, `promote node ${promote}`, options);
   }
 
   /** Removes a member. Its id can never be used again. */
-  async removeMember(member: MemberReference, options: MemberChangeOptions = {}): MemberChange {
+  async removeMember(member: MemberReference, options: MemberChangeOptions = {}): Promise<Json<"memberChangeResult">> {
     const remove = await this.idOf(member, options);
     return this.changeMembers({ remove }, `remove node ${remove}`, options);
   }
 
   /** Replaces the voters in one change. Voters that are not listed are removed. */
-  async setVoters(members: readonly MemberReference[], options: MemberChangeOptions = {}): MemberChange {
+  async setVoters(
+    members: readonly MemberReference[],
+    options: MemberChangeOptions = {},
+  ): Promise<Json<"memberChangeResult">> {
     const set = await this.idsOf(members, options);
     return this.changeMembers({ set }, `set the voters ${set.join()}`, options);
   }
 
   /** Transfers the leadership of the client's space, by default to the most up-to-date voter. */
-  async transferLeadership(member?: MemberReference, options?: Options): Promise<Json<"transferResult">> {
+  async transferLeadership(member?: MemberReference, options?: CallOptions): Promise<Json<"transferResult">> {
     const to = member === undefined ? undefined : await this.idOf(member, options);
     const operationName = `transfer leadership${to === undefined ? "" : ` to node ${to}`}`;
     return this.call("POST /v1/leader/transfer", { body: { to } }, operationName, options);
   }
 
   /** Raises the feature level, by default to that of this library. Builds of a lower level can no longer run in the cluster. */
-  raiseLevel(level: number = supportedLevel, options?: Options): Promise<Json<"levelResult">> {
+  raiseLevel(level: number = supportedLevel, options?: CallOptions): Promise<Json<"levelResult">> {
     return this.call("POST /v1/level", { body: { level } }, "raise the feature level", options);
   }
 
   /** The id of a member. Throws USAGE if a name or host matches no member, or several. */
-  async idOf(member: MemberReference, options?: Options): Promise<number> {
+  async idOf(member: MemberReference, options?: CallOptions): Promise<number> {
     return typeof member === "number" ? member : memberIdOf(member, (await this.members(limitsOf(options))).servers);
   }
 
   /** The ids of several members, in ascending order. Throws USAGE if the list names a member twice. */
-  async idsOf(members: readonly MemberReference[], options?: Options): Promise<readonly number[]> {
+  async idsOf(members: readonly MemberReference[], options?: CallOptions): Promise<readonly number[]> {
     return memberIdsOf(
       members,
       members.some((member) => typeof member === "string") ? (await this.members(limitsOf(options))).servers : [],
@@ -130,17 +128,20 @@ export class Admin {
   }
 
   /** Lists the spaces. */
-  spaces(options?: Options): Promise<Json<"spaces">> {
+  spaces(options?: CallOptions): Promise<Json<"spaces">> {
     return this.call("GET /v1/spaces", {}, "list spaces", options);
   }
 
   /** Describes one space. */
-  space(name: string, options?: Options): Promise<Json<"space">> {
+  space(name: string, options?: CallOptions): Promise<Json<"space">> {
     return this.call("GET /v1/spaces/{space}", { name }, `show the space ${name}`, options);
   }
 
   /** Creates the space `space.name`. Without `voters`, or with null, the space follows the voters of the cluster. */
-  async createSpace(space: Omit<Json<"newSpace">, "voters"> & Voters, options?: Options): Promise<Json<"space">> {
+  async createSpace(
+    space: Omit<Json<"newSpace">, "voters"> & SpaceVoters,
+    options?: CallOptions,
+  ): Promise<Json<"space">> {
     const body = { ...space, voters: space.voters && (await this.idsOf(space.voters, options)) };
     return this.call("POST /v1/spaces", { body }, `create the space ${space.name}`, options);
   }
@@ -148,92 +149,92 @@ export class Admin {
   /** Changes the `voters` or the `quota_bytes` of a space. A quota of 0 means no limit. */
   async changeSpace(
     name: string,
-    change: Omit<Json<"spaceChange">, "voters"> & Voters,
-    options?: Options,
+    change: Omit<Json<"spaceChange">, "voters"> & SpaceVoters,
+    options?: CallOptions,
   ): Promise<Json<"spaceChangeResult">> {
     const body = { ...change, voters: change.voters && (await this.idsOf(change.voters, options)) };
     return this.call("PATCH /v1/spaces/{space}", { name, body }, `change the space ${name}`, options);
   }
 
   /** Removes a space and all of its data. */
-  removeSpace(name: string, options?: Options): Promise<Json<"spaceRemoveResult">> {
+  removeSpace(name: string, options?: CallOptions): Promise<Json<"spaceRemoveResult">> {
     return this.call("DELETE /v1/spaces/{space}", { name }, `remove the space ${name}`, options);
   }
 
   /** Returns whether authentication is enabled, and the user and roles of this client. */
-  auth(options?: Options): Promise<Json<"authStatus">> {
+  auth(options?: CallOptions): Promise<Json<"authStatus">> {
     return this.call("GET /v1/auth", {}, "show the authentication status", options);
   }
 
   /** Enables or disables authentication. */
-  setAuth(enabled: boolean, options?: Options): Promise<Json<"authEnabled">> {
+  setAuth(enabled: boolean, options?: CallOptions): Promise<Json<"authEnabled">> {
     return this.call("POST /v1/auth", { body: { enabled } }, `${enabled ? "enable" : "disable"} users`, options);
   }
 
   /** Exchanges a password for an access token. */
-  signIn(body: Json<"signIn">, options?: Options): Promise<Json<"token">> {
+  signIn(body: Json<"signIn">, options?: CallOptions): Promise<Json<"token">> {
     return this.call("POST /v1/auth/token", { body }, `sign in ${body.user}`, options);
   }
 
   /** Lists the users. */
-  users(options?: Options): Promise<Json<"users">> {
+  users(options?: CallOptions): Promise<Json<"users">> {
     return this.call("GET /v1/users", {}, "list users", options);
   }
 
   /** Describes one user. */
-  user(name: string, options?: Options): Promise<Json<"user">> {
+  user(name: string, options?: CallOptions): Promise<Json<"user">> {
     return this.call("GET /v1/users/{name}", { name }, `show user ${name}`, options);
   }
 
   /** Adds a user with a `name`, a `password` (null for none) and optional `roles`. */
-  addUser(body: Json<"newUser">, options?: Options): Promise<Json<"user">> {
+  addUser(body: Json<"newUser">, options?: CallOptions): Promise<Json<"user">> {
     return this.call("POST /v1/users", { body }, `add user ${body.name}`, options);
   }
 
   /** Sets the `password` of a user, and grants or revokes roles (`grant`, `revoke`). */
-  changeUser(name: string, body: Json<"userChange">, options?: Options): Promise<Json<"user">> {
+  changeUser(name: string, body: Json<"userChange">, options?: CallOptions): Promise<Json<"user">> {
     return this.call("PATCH /v1/users/{name}", { name, body }, `change user ${name}`, options);
   }
 
   /** Removes a user. */
-  removeUser(name: string, options?: Options): Promise<Json<"removeResult">> {
+  removeUser(name: string, options?: CallOptions): Promise<Json<"removeResult">> {
     return this.call("DELETE /v1/users/{name}", { name }, `delete user ${name}`, options);
   }
 
   /** Lists the roles. */
-  roles(options?: Options): Promise<Json<"roles">> {
+  roles(options?: CallOptions): Promise<Json<"roles">> {
     return this.call("GET /v1/roles", {}, "list roles", options);
   }
 
   /** Describes one role and its permissions. */
-  role(name: string, options?: Options): Promise<Json<"role">> {
+  role(name: string, options?: CallOptions): Promise<Json<"role">> {
     return this.call("GET /v1/roles/{name}", { name }, `show role ${name}`, options);
   }
 
   /** Adds a role with a `name` and optional `rights`. A permission without a `space` is for `default`, in every client. */
-  async addRole(body: Json<"newRole">, options?: Options): Promise<Json<"role">> {
+  async addRole(body: Json<"newRole">, options?: CallOptions): Promise<Json<"role">> {
     rejectSpaceOption(body.rights ?? [], options);
     return this.call("POST /v1/roles", { body }, `add role ${body.name}`, options);
   }
 
   /** Grants or revokes permissions of a role (`grant`, `revoke`). */
-  async changeRole(name: string, body: Json<"roleChange">, options?: Options): Promise<Json<"role">> {
+  async changeRole(name: string, body: Json<"roleChange">, options?: CallOptions): Promise<Json<"role">> {
     rejectSpaceOption([body.grant ?? [], body.revoke ?? []].flat(), options);
     return this.call("PATCH /v1/roles/{name}", { name, body }, `change role ${name}`, options);
   }
 
   /** Removes a role. */
-  removeRole(name: string, options?: Options): Promise<Json<"removeResult">> {
+  removeRole(name: string, options?: CallOptions): Promise<Json<"removeResult">> {
     return this.call("DELETE /v1/roles/{name}", { name }, `delete role ${name}`, options);
   }
 
   /** The settings of the client's space. Those of `default` include the backup schedule. */
-  settings(options?: Options): Promise<Json<"settings">> {
+  settings(options?: CallOptions): Promise<Json<"settings">> {
     return this.call("GET /v1/settings", {}, "read the settings", options);
   }
 
   /** Changes the settings that `body` names, and returns all settings after the change. */
-  changeSettings(body: Json<"settingsChange">, options?: Options): Promise<Json<"settings">> {
+  changeSettings(body: Json<"settingsChange">, options?: CallOptions): Promise<Json<"settings">> {
     // Compatibility (0.3.0): its nodes read fewer spellings, so valid values are sent in the form that nodes show.
     const values = mapSettings(body, (value, row) => readSetting(value, row, console.warn) ?? undefined);
     return this.call("PATCH /v1/settings", { body: { ...body, ...settingsJson(values) } }, "change settings", options);
@@ -243,7 +244,7 @@ export class Admin {
    * Discards the history of the client's space before `revision`, by default before the current revision. An explicit
    * revision is rejected with COMPACTED if it is already compacted, and with FUTURE_REVISION if it does not exist yet.
    */
-  async compact(revision?: number, options?: Options): Promise<Json<"compactResult">> {
+  async compact(revision?: number, options?: CallOptions): Promise<Json<"compactResult">> {
     const repeatsRevision =
       revision !== undefined && (options as { revision?: unknown } | undefined)?.revision === revision;
     if (!repeatsRevision) this.checkOptions("compact", options ?? {}, "admin");
@@ -263,17 +264,17 @@ export class Admin {
    * Removes the compacted versions of the client's space from the files of all its members, and evicts its stored
    * responses. Call {@link compact} first. Resolves when every node is done or has failed, or after `timeoutMs`.
    */
-  erase(options?: Options): Promise<Json<"fileTaskResult">> {
+  erase(options?: CallOptions): Promise<Json<"fileTaskResult">> {
     return this.runFileTask("POST /v1/erase", "erase the deleted data", options);
   }
 
   /** Makes every node verify and repair its files now. Resolves like {@link erase}. */
-  scrub(options?: Options): Promise<Json<"fileTaskResult">> {
+  scrub(options?: CallOptions): Promise<Json<"fileTaskResult">> {
     return this.runFileTask("POST /v1/scrub", "scrub the nodes", options);
   }
 
   /** The backup schedule and the result of its last run. */
-  backupStatus(options?: Options): Promise<Json<"backupStatus">> {
+  backupStatus(options?: CallOptions): Promise<Json<"backupStatus">> {
     return this.call("GET /v1/backup", {}, "show the backups", options);
   }
 
@@ -284,7 +285,7 @@ export class Admin {
    */
   async saveBackup(
     write: (bytes: Uint8Array) => unknown,
-    options: Options = {},
+    options: CallOptions = {},
   ): Promise<{ readonly missing: readonly string[] }> {
     this.checkOptions("plainRead", options, "admin");
     const { downloadBackup } = await loadBackupDownload();
@@ -298,37 +299,37 @@ export class Admin {
   }
 
   /** Lists the join tokens, without their secrets. */
-  joinTokens(options?: Options): Promise<Json<"joinTokens">> {
+  joinTokens(options?: CallOptions): Promise<Json<"joinTokens">> {
     return this.call("GET /v1/join/tokens", {}, "list join tokens", options);
   }
 
   /** Creates a join token, with which a new node can join the cluster. `ttl_ms` sets its lifetime. */
-  createJoinToken(body: Json<"joinTokenRequest"> = {}, options?: Options): Promise<Json<"newJoinToken">> {
+  createJoinToken(body: Json<"joinTokenRequest"> = {}, options?: CallOptions): Promise<Json<"newJoinToken">> {
     return this.call("POST /v1/join/tokens", { body }, "create a join token", options);
   }
 
   /** Revokes the join token with this id. */
-  revokeJoinToken(id: string, options?: Options): Promise<Json<"revokedJoinToken">> {
+  revokeJoinToken(id: string, options?: CallOptions): Promise<Json<"revokedJoinToken">> {
     return this.call("DELETE /v1/join/tokens/{name}", { name: id }, "revoke the join token", options);
   }
 
   /** The CA of a cluster that was created with `--init`, and the state of its rotation. */
-  ca(options?: Options): Promise<Json<"caStatus">> {
+  ca(options?: CallOptions): Promise<Json<"caStatus">> {
     return this.call("GET /v1/ca", {}, "show the CA", options);
   }
 
   /** Starts a rotation, which the cluster completes by itself. Follow it with {@link ca}. */
-  rotateCa(body: Json<"caRotation">, options?: Options): Promise<Json<"caStatus">> {
+  rotateCa(body: Json<"caRotation">, options?: CallOptions): Promise<Json<"caStatus">> {
     return this.call("POST /v1/ca/rotation", { body }, "rotate the CA", options);
   }
 
   /** The client certificates that were added or revoked. The cluster does not know those that were signed offline. */
-  certificates(options?: Options): Promise<Json<"clientCertificates">> {
+  certificates(options?: CallOptions): Promise<Json<"clientCertificates">> {
     return this.call("GET /v1/certificates", {}, "list certificates", options);
   }
 
   /** Adds a certificate to {@link certificates}. It is also valid without that. */
-  addCertificate(body: Json<"newCertificate">, options?: Options): Promise<Json<"clientCertificate">> {
+  addCertificate(body: Json<"newCertificate">, options?: CallOptions): Promise<Json<"clientCertificate">> {
     return this.call("POST /v1/certificates", { body }, "add the certificate", options);
   }
 
@@ -336,7 +337,7 @@ export class Admin {
    * Revokes a client certificate permanently. Rejects with UPGRADE_NEEDED while a member may run a build that would
    * accept the certificate.
    */
-  revokeCertificate(body: Json<"certificateRevocation">, options?: Options): Promise<Json<"revokedCertificate">> {
+  revokeCertificate(body: Json<"certificateRevocation">, options?: CallOptions): Promise<Json<"revokedCertificate">> {
     return this.call("POST /v1/certificates/revocations", { body }, "revoke the certificate", options);
   }
 
@@ -344,7 +345,7 @@ export class Admin {
     change: RouteInput<"POST /v1/members">["body"],
     operationName: string,
     options: MemberChangeOptions,
-  ): MemberChange {
+  ): Promise<Json<"memberChangeResult">> {
     const plan = options.dryRun === true || options.plan;
     return this.call("POST /v1/members", { body: { ...change, plan } }, operationName, options);
   }
@@ -352,7 +353,7 @@ export class Admin {
   private async runFileTask(
     route: "POST /v1/erase" | "POST /v1/scrub",
     operationName: string,
-    options: Options = {},
+    options: CallOptions = {},
   ): Promise<Json<"fileTaskResult">> {
     const { clock } = this.platform;
     const body = { id: randomHex(this.platform, 12) };
@@ -368,7 +369,7 @@ export class Admin {
     route: R,
     input: RouteInput<R>,
     operationName: string,
-    options: Options = {},
+    options: CallOptions = {},
   ): Promise<ResponseBody<R>> {
     this.checkOptions(callKindOf(route), options, "admin");
     return this.send(options, (limits) => this.clientFor(limits).call(route, input, operationName)).catch(
@@ -383,7 +384,7 @@ export class Admin {
     );
   }
 
-  private send<T>({ timeoutMs, signal }: Options, work: (limits: Options) => Promise<T>): Promise<T> {
+  private send<T>({ timeoutMs, signal }: CallOptions, work: (limits: CallOptions) => Promise<T>): Promise<T> {
     const limits = { signal, closing: this.closing, operationName: "administer the cluster" };
     return runOverHttp(limits, (stopped) => work({ timeoutMs, signal: stopped }));
   }
@@ -396,7 +397,7 @@ const specialKinds: Partial<Record<RouteName, CallKind>> = {
 };
 
 /** The option `space` would be ignored, because a permission that names no space is for `default`. */
-function rejectSpaceOption(rights: readonly object[], options: Options = {}): void {
+function rejectSpaceOption(rights: readonly object[], options: CallOptions = {}): void {
   const hasDefault = Array.isArray(rights) && rights.some((right?: { space?: unknown }) => right?.space === undefined);
   const space = (options as { space?: unknown } | null)?.space;
   if (hasDefault && typeof space === "string" && space !== "default")
@@ -450,7 +451,7 @@ export async function runOverHttp<T>(
 }
 
 /** The options of a lookup that precedes a change. */
-function limitsOf({ timeoutMs, signal }: Options = {}): Options {
+function limitsOf({ timeoutMs, signal }: CallOptions = {}): CallOptions {
   return { timeoutMs, signal };
 }
 

@@ -46,7 +46,7 @@ import { register, type RegisterOptions, type Registration } from "./leases/regi
 import { ignoreOutage, LeaseSessions } from "./leases/session.ts";
 import { lockPrefix, locksOf, type LockState } from "./leases/lock_entries.ts";
 import { type LocksOptions, readLockKeys } from "./leases/lock_listing.ts";
-import { type Job, type OncePerOptions, type OncePerResult, runOncePer } from "./once_per.ts";
+import { type OncePerJob, type OncePerOptions, type OncePerResult, runOncePer } from "./once_per.ts";
 import type { Operation } from "./operation.ts";
 import { invalidCall, NotAppliedError, outcomeError } from "./outcomes.ts";
 import { CallPipeline } from "./rpc/pipeline.ts";
@@ -401,7 +401,12 @@ export class Client {
    * since 1970 on the cluster's clock. If `job` throws while the lock is held, a later call in the period runs it again.
    * The period stays claimed if the lock is lost or the process dies. `periodMs` must be whole seconds.
    */
-  oncePer<T>(name: string, periodMs: number, job: Job<T>, options: OncePerOptions = {}): Promise<OncePerResult<T>> {
+  oncePer<T>(
+    name: string,
+    periodMs: number,
+    job: OncePerJob<T>,
+    options: OncePerOptions = {},
+  ): Promise<OncePerResult<T>> {
     const { platform, timeoutMs, closing } = this.sessions;
     const overHttp = this.overHttp.bind(this);
     return runOncePer({ name, periodMs, options, client: this, platform, timeoutMs, closing, overHttp }, job);

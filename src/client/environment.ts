@@ -14,7 +14,7 @@ export interface EnvironmentOptions extends ConnectOptions {
   /** The saved context to use. Default: the connection file in PROA_CONNECTION, PROA_CONTEXT, or the current context. */
   readonly context?: string;
   /** The environment variables to read. Default: `process.env`. */
-  readonly env?: Variables;
+  readonly env?: Readonly<Record<string, string | undefined>>;
 }
 
 /** Options override variables, and variables override the context. */

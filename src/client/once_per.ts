@@ -39,7 +39,7 @@ export interface OncePerOptions extends Omit<LockOptions, "holders"> {
 }
 
 /** The function that `oncePer` runs while it holds `lock`. `period` is the start of the period. */
-export type Job<T> = (lock: Lock, period: Date) => T | Promise<T>;
+export type OncePerJob<T> = (lock: Lock, period: Date) => T | Promise<T>;
 
 /**
  * Whether `oncePer` ran the job. A job is skipped if the period is claimed, or with `wait: false` if the lock is held.
@@ -74,7 +74,7 @@ const versionsPerPage = 1000;
 const retryMs = 200;
 
 /** See `Client.oncePer`. */
-export async function runOncePer<T>(call: Call, job: Job<T>): Promise<OncePerResult<T>> {
+export async function runOncePer<T>(call: Call, job: OncePerJob<T>): Promise<OncePerResult<T>> {
   const { name, periodMs, options } = call;
   call.client.checkOptions("oncePer", options);
   if ("holders" in options && (options.holders ?? 1) !== 1)
@@ -177,7 +177,7 @@ async function lockUnless({ client, name, options }: Call, isClaimed: (record: P
 /** Adds a claim of the period of `nowMs` to `record`, and runs the job. If either fails, restores `record`. */
 async function claimAndRun<T>(
   { client, name, periodMs, platform, options, timeoutMs }: Call,
-  job: Job<T>,
+  job: OncePerJob<T>,
   { lock, record, nowMs }: { readonly lock: Lock; readonly record: PeriodRecord; readonly nowMs: number },
 ): Promise<OncePerResult<T>> {
   const key = periodKey(name);

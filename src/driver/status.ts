@@ -1,7 +1,7 @@
 /** Builds the status of a node from the state of the driver. */
 import { assert } from "../lib/assert.ts";
 import type { ReplicatedMachine } from "./state_machine.ts";
-import type { GroupId, Millis, RaftState, Role, Server } from "../raft/mod.ts";
+import type { GroupId, Millis, RaftState, Server } from "../raft/mod.ts";
 import type { TransportCounters } from "../transport/mod.ts";
 import type { ReplicaConfig } from "./config.ts";
 import type { GroupMetrics } from "./group_metrics.ts";
@@ -12,7 +12,7 @@ const termsShown = 8;
 
 /** The part of the response of `GET /api/status` that does not depend on the kind of state machine. */
 export interface ReplicaStatus extends Omit<Json<"status">, StoreField | "role" | "transport"> {
-  readonly role: Role;
+  readonly role: Exclude<Json<"status">["role"], "none">;
   readonly revision: number;
   readonly transport: { readonly kind: string; readonly key: string | null } & Readonly<TransportCounters>;
 }

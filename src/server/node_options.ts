@@ -2,10 +2,21 @@
 import type { EtcdOptions } from "../protocols/etcd/mod.ts";
 import type { TlsFiles } from "../client/calls.ts";
 import type { Logger } from "../lib/logger.ts";
-import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 
 /** The options of `startNode`. */
-export interface NodeOptions {
+export interface NodeOptions extends BaseNodeOptions {
+  /** The name of the cluster. Peers with a different name are rejected. Default: `proa`. */
+  readonly cluster?: string;
+  /** Also serves the etcd API on this port, on the host of the service port. Default: none. */
+  readonly etcdPort?: number;
+  /** The space for etcd clients that do not select one. Default: `default`. */
+  readonly etcdSpace?: string;
+  /** The member name, URLs and limits of the etcd API. */
+  readonly etcd?: EtcdOptions;
+}
+
+/** The options that `startNode` and `startReplica` share. */
+export interface BaseNodeOptions {
   /** The id of this node in `servers`. */
   readonly id: number;
   /** All nodes of the cluster: `id,host:replicatePort[,host:servicePort];…`, the same text on each of them. */
@@ -23,8 +34,6 @@ export interface NodeOptions {
    * unauthenticated peer port in a cluster with users.
    */
   readonly insecure?: boolean;
-  /** The name of the cluster. Peers with a different name are rejected. Default: `proa`. */
-  readonly cluster?: string;
   /** The peer transport, which must be the same on all nodes. Default: `tcp`. */
   readonly transport?: "tcp" | "udp";
   /** A file with the secret that all nodes share. Without it or `tls`, peers are not authenticated. */
@@ -32,14 +41,15 @@ export interface NodeOptions {
   /**
    * Enables TLS on both ports (for peers, with the `tcp` transport), using a node certificate signed by the CA. `cert`
    * is that certificate. Changed files are reloaded. Default: plain HTTP and TCP.
+   *
+   * The `mode` `both` is for a migration: it also accepts plain connections, and uses them for nodes without TLS.
+   * `clientCertificates` says whether clients must present a certificate.
    */
-  readonly tls?: TlsFiles & { readonly cert: string } & Partial<Pick<NodeTlsSettings, "mode" | "clientCertificates">>;
-  /** Also serves the etcd API on this port, on the host of the service port. Default: none. */
-  readonly etcdPort?: number;
-  /** The space for etcd clients that do not select one. Default: `default`. */
-  readonly etcdSpace?: string;
-  /** The member name, URLs and limits of the etcd API. */
-  readonly etcd?: EtcdOptions;
+  readonly tls?: TlsFiles & {
+    readonly cert: string;
+    readonly mode?: "required" | "both";
+    readonly clientCertificates?: "required" | "optional";
+  };
   /** Host names that browsers and load balancers may use besides those in `servers`, such as `kv.example.org`. */
   readonly allowedHosts?: readonly string[];
   /** How long a follower waits for its leader before it starts an election, in milliseconds. Default: 1000. */

@@ -1,11 +1,15 @@
 /** The interface to the other nodes. It may drop, duplicate and reorder messages. It never throws or blocks. */
 import type { Message, NodeId } from "../raft/mod.ts";
 
-/** Monotonic counters for status and metrics. */
+/** Counters of the traffic between nodes. They only grow, and start at 0 with each start of the node. */
 export interface TransportCounters {
+  /** Raft messages sent to peers. */
   messagesSent: number;
+  /** Raft messages received from peers. */
   messagesReceived: number;
+  /** Bytes sent to peers. */
   bytesSent: number;
+  /** Bytes received from peers. */
   bytesReceived: number;
   /** Messages that were not sent: the queue of the peer was full, the peer unreachable or unknown, or the frame too large. */
   messagesDropped: number;
@@ -15,10 +19,13 @@ export interface TransportCounters {
   framesForeign: number;
   /** Sessions established over UDP, or outbound connections over TCP. */
   connectionsOpened: number;
+  /** Inbound connections over TCP. */
   connectionsAccepted: number;
   /** Inbound connections that this node closed because there were too many, or they were silent for too long. */
   connectionsRefused: number;
+  /** UDP datagrams sent to peers. */
   datagramsSent: number;
+  /** UDP datagrams received. */
   datagramsReceived: number;
   /** Datagrams that were not acknowledged in time, and whose contents were retransmitted. */
   datagramsLost: number;

@@ -3,6 +3,7 @@ import { expect } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { exportProblems } from "../../scripts/generate_library_docs/exports.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import { allReleases, latestRelease, type Release, releasedFiles } from "../helpers/released_build.ts";
 import { run } from "../helpers/run.ts";
@@ -31,6 +32,8 @@ export function expectReleasedApi(): Promise<void> {
     );
     const changes = pairs.flatMap((pair) => breakingChanges(program, pair).map((change) => `${pair.name}: ${change}`));
     expect(changes.filter((change) => !renamedInternalField.test(change))).toEqual([]);
+    // library_reference_test.ts checks the sources. The build must not lose an export or a tag.
+    expect([...current.values()].flatMap((path) => exportProblems(program, path))).toEqual([]);
   });
 }
 

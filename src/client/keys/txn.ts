@@ -30,7 +30,7 @@ import { checkFields, noOtherFields, onlyField, type Shape } from "../arguments.
 import type { OptionCheck } from "../options.ts";
 
 /** What a key is compared with. A key that does not exist has no value, and 0 for each number. */
-type ComparisonOperand =
+export type TxnComparison =
   | { readonly exists: boolean }
   | { readonly value: Bytes; readonly is?: CompareRelation }
   | { readonly version: number; readonly is?: CompareRelation }
@@ -39,7 +39,7 @@ type ComparisonOperand =
   | { readonly lease: number; readonly is?: CompareRelation };
 
 /** A condition on a key, or on every key of a range. An empty range compares like a missing key. */
-export type TxnCondition = ({ readonly key: Bytes } | { readonly every: Selection }) & ComparisonOperand;
+export type TxnCondition = ({ readonly key: Bytes } | { readonly every: Selection }) & TxnComparison;
 
 /** One operation in a branch of a transaction. */
 export type TxnStep =

@@ -24,11 +24,19 @@ export interface GrantOptions extends CallOptions, RepeatOptions {
   readonly id?: number | undefined;
 }
 
-/**
- * The leader's view of a lease.
- * @interface
- */
-export type Lease = Omit<LeaseView, "granted">;
+/** The leader's view of a lease. */
+export type Lease = {
+  /** The id of the lease. */
+  readonly id: number;
+  /** The TTL that was granted, in milliseconds. */
+  readonly ttlMs: number;
+  /** The remaining time by the leader's clock; 0 if the lease is about to expire. */
+  readonly remainingMs: number;
+  /** Whether it was granted with a put, and ends with its last key. */
+  readonly bound: boolean;
+  /** The number of attached keys. */
+  readonly keyCount: number;
+};
 
 /** A lease and one page of its keys. */
 export interface LeasePage {

@@ -9,18 +9,21 @@ import { withoutCredentials } from "../../lib/secrets.ts";
 /** The part of the Standard Schema interface that proa uses. Schemas of zod, Valibot and ArkType implement it. */
 export interface Schema<Input = unknown, Output = Input> {
   readonly "~standard": {
-    readonly validate: (value: unknown) => Validation<Output> | Promise<Validation<Output>>;
+    readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>;
     readonly types?: { readonly input: Input; readonly output: Output } | undefined;
   };
 }
 
-type Validation<Output> =
+/** What a {@link Schema} returns: the validated value, or the reasons why it is invalid. */
+export type SchemaResult<Output> =
   | { readonly value: Output; readonly issues?: undefined }
-  | { readonly issues: readonly Issue[] };
+  | { readonly issues: readonly SchemaIssue[] };
 
 /** One reason why a schema rejects a value. */
-export interface Issue {
+export interface SchemaIssue {
+  /** What is wrong. */
   readonly message: string;
+  /** The fields that lead to the invalid part of the value. */
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
@@ -109,12 +112,12 @@ function convert<T>(key: Uint8Array, conversion: () => T): T {
   }
 }
 
-function issueText(issue: Issue): string {
+function issueText(issue: SchemaIssue): string {
   const names = namesOf(issue);
   return names.length === 0 ? issue.message : `${names.join(".")}: ${issue.message}`;
 }
 
 /** The path of an issue, whose segments some libraries wrap in objects. */
-export function namesOf({ path = [] }: Issue): readonly string[] {
+export function namesOf({ path = [] }: SchemaIssue): readonly string[] {
   return Array.from(path, (part) => String(typeof part === "object" ? part.key : part));
 }

@@ -2,40 +2,38 @@
 import type { NodeMetrics } from "../../store/groups/mod.ts";
 import type { ServiceLimits } from "../../service/limits.ts";
 
-export interface EtcdSettings {
+/** The settings of a node's etcd API. Settings that are left out or undefined take their defaults. */
+export type EtcdOptions = {
   /** The member name. Null selects `<cluster>-<id>`. */
-  readonly name: string | null;
+  readonly name?: string | null | undefined;
   /** The client URLs in the member list. If empty, the URL of the etcd port is listed. */
-  readonly clientUrls: readonly string[];
+  readonly clientUrls?: readonly string[] | undefined;
   /** The peer URLs in the member list. If empty, the URL of the replication port is listed. */
-  readonly peerUrls: readonly string[];
+  readonly peerUrls?: readonly string[] | undefined;
   /** The size limit of a request that writes. Bytes. */
-  readonly requestBytesMax: number;
+  readonly requestBytesMax?: number | undefined;
   /** The limit on the comparisons of a transaction and on the operations of each branch. */
-  readonly txnOperationsMax: number;
+  readonly txnOperationsMax?: number | undefined;
   /** How often an idle watch with `progress_notify` receives a progress notification. Milliseconds. */
-  readonly watchProgressMs: number;
+  readonly watchProgressMs?: number | undefined;
   /** How long a token stays valid after its last use. Milliseconds. */
-  readonly tokenTtlMs: number;
+  readonly tokenTtlMs?: number | undefined;
   /** `member add --learner` is refused once the cluster has this many learners. */
-  readonly learnersMax: number;
+  readonly learnersMax?: number | undefined;
   /** Puts are refused once the keys and values of a space would exceed this size. 0 means no quota. Bytes. */
-  readonly quotaBytes: number;
+  readonly quotaBytes?: number | undefined;
   /** The same for the keys and values with their history. A put beyond it raises the alarm NOSPACE. Bytes. */
-  readonly backendQuotaBytes: number;
+  readonly backendQuotaBytes?: number | undefined;
   /** The members that this node was started with. They are listed until they have stored their attributes. */
-  readonly initialMembers: readonly { readonly name: string; readonly peerURLs: readonly string[] }[];
+  readonly initialMembers?: readonly { readonly name: string; readonly peerURLs: readonly string[] }[] | undefined;
   /** Whether calls are also served as JSON under `/v3/`. */
-  readonly hasGateway: boolean;
+  readonly hasGateway?: boolean | undefined;
   /** Whether `/metrics` needs no user when authentication is enabled, as in etcd. */
-  readonly hasPublicMetrics: boolean;
-}
+  readonly hasPublicMetrics?: boolean | undefined;
+};
 
-/**
- * The settings of a node's etcd API. Settings that are left out or undefined take their defaults.
- * @interface
- */
-export type EtcdOptions = { readonly [Name in keyof EtcdSettings]?: EtcdSettings[Name] | undefined };
+/** The options after the defaults have been filled in. */
+export type EtcdSettings = { readonly [Name in keyof EtcdOptions]-?: Exclude<EtcdOptions[Name], undefined> };
 
 const defaults: EtcdSettings = {
   name: null,

@@ -9,7 +9,7 @@ import type {
   StateListeners,
 } from "../../raft_app/mod.ts";
 import type { ReplicaStatus } from "../../driver/mod.ts";
-import type { NodeOptions } from "../node_options.ts";
+import type { BaseNodeOptions } from "../node_options.ts";
 
 /** The command and the result of a state machine. */
 type Signature<Machine> = Machine extends { apply(command: infer Command, context: never): infer Result }
@@ -18,9 +18,7 @@ type Signature<Machine> = Machine extends { apply(command: infer Command, contex
 
 /** The options of `startReplica`. `id`, `servers`, `data` and `machine` are required. */
 export interface ReplicaOptions<Machine = StateMachine>
-  extends
-    Omit<NodeOptions, "cluster" | "etcdPort" | "etcdSpace" | "etcd">,
-    StateListeners<NoInfer<Signature<Machine>[0]>, NoInfer<Signature<Machine>[1]>> {
+  extends BaseNodeOptions, StateListeners<NoInfer<Signature<Machine>[0]>, NoInfer<Signature<Machine>[1]>> {
   /** Creates the state machine in its initial state. The replica then restores its snapshot and replays its log. */
   readonly machine: () => Machine;
   /** The name of the cluster. A data directory opens only under the name that created it. Default: `replica`. */
@@ -50,7 +48,7 @@ export interface ReplicaOptions<Machine = StateMachine>
 }
 
 /** The options of `restoreReplica`. */
-export interface RestoreOptions extends Pick<NodeOptions, "id" | "servers" | "data"> {
+export interface RestoreOptions extends Pick<BaseNodeOptions, "id" | "servers" | "data"> {
   /** A file from `replica.backup` or `proa backup save`. */
   readonly file: string;
   /** The name of the new cluster. Default: the name in the backup. */
@@ -62,7 +60,7 @@ export interface RestoreOptions extends Pick<NodeOptions, "id" | "servers" | "da
 }
 
 /** The options of `recoverReplica`. */
-export interface RecoverOptions extends Pick<NodeOptions, "data"> {
+export interface RecoverOptions extends Pick<BaseNodeOptions, "data"> {
   /** A server list with a new address for this replica. Default: its last address. */
   readonly servers?: string;
 }

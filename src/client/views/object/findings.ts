@@ -6,7 +6,7 @@ import { isRecord } from "../../../lib/json.ts";
 import { displayKey } from "../../../lib/key_text.ts";
 import { secretMark } from "../../../lib/secrets.ts";
 import { bytesOf } from "../../keys/key_value.ts";
-import { type Issue, namesOf, ValidationError } from "../codec.ts";
+import { type SchemaIssue, namesOf, ValidationError } from "../codec.ts";
 import { addMissingPart, type Part, partsBelow } from "./parts.ts";
 
 /** The result of one validation. */
@@ -26,7 +26,7 @@ export interface Finding {
   readonly branches: readonly Finding[];
 }
 
-interface DetailedIssue extends Issue {
+interface DetailedIssue extends SchemaIssue {
   readonly code?: unknown;
   readonly kind?: unknown;
   /** The value, as the message quotes it. */
