@@ -100,7 +100,7 @@ async function revertsInSpace(page: Page, client: Client, url: string): Promise<
   const [{ revision }] = await Promise.all([other.put("a", "1"), client.put("a", "1")]);
   await visit(page, "?view=changes&space=other");
   await page.getByText("no author recorded").waitFor();
-  await page.getByText("No author is recorded while users are disabled").waitFor();
+  await page.getByText("No author is recorded while users are disabled.").waitFor();
   await revertButton(page, revision).click();
   await page.getByText(`--until ${revision} --space other`).waitFor();
   await confirm(page, "Revert 1 key", "The revert deleted 1 key.");
@@ -142,7 +142,9 @@ async function skipsLeasesAndLocks(page: Page, client: Client): Promise<void> {
   expect(await revertButton(page, await client.revision()).count()).toBe(0);
   await revertButton(page, revision).click();
   await page.getByText("/proa/lock/job/1 (it belongs to a lock)").waitFor();
+  const before = await client.revision();
   await confirm(page, "Revert 40 keys", "The revert restored 40 keys, skipped 11 keys.");
+  expect(await client.revision()).toBe(before + 1);
   expect((await client.get("/leased/49"))?.lease).toBe(leases[49].id);
 }
 

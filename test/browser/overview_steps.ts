@@ -50,17 +50,13 @@ export async function idleClusterShowsNoLoad(page: Page): Promise<void> {
   }
 }
 
-/** The nodes of a demo share a machine, so their addresses name them. */
+/** The nodes of a demo have no hosts, so tables name them by their addresses, and sentences by their ids. */
 export async function overviewNamesHosts(page: Page, demo: LocalDemo): Promise<void> {
   const { nodes, leader } = await demo.status();
   const hostOf = (wanted: number | null): string => nodes.find(({ id }) => id === wanted)?.service ?? "";
-  await page
-    .getByRole("banner")
-    .getByText(`${hostOf(leader)} is the leader`)
-    .waitFor();
+  await page.getByRole("banner").getByText(`Node ${leader} is the leader`).waitFor();
   await page.getByText(`Connected to ${new URL(page.url()).host}`).waitFor();
   await page.locator('[data-space="default"]', { hasText: hostOf(leader) }).waitFor();
-  expect(await page.locator("body").innerText()).not.toMatch(/\bnodes? \d/i);
   expect(await page.getByRole("log").count()).toBe(0);
 
   await focusFollowsForms(page, [["Add a node", "id", "Add a node"]]);

@@ -228,7 +228,8 @@ async function leadersFollowEachOther(page: Page, demo: LocalDemo): Promise<void
   await page.locator(`tr.leader:not([data-row="${leader}"])`).waitFor();
   await openView(page, "Overview");
   const lost = nodes.find(({ id }) => id === leader)?.service ?? "";
-  await page.getByRole("banner").getByText(`${lost} is stopped`).waitFor();
+  await page.getByRole("banner").getByText(`Node ${leader} is stopped`).waitFor();
+  await page.locator('[data-check="quorum"]', { hasText: `Node ${leader} does not respond at ${lost}` }).waitFor();
   expect(await page.locator('[data-space="default"]').innerText()).not.toContain(lost);
   await page.goBack();
   // A page that is opened later shows the same past.

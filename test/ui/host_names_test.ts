@@ -1,6 +1,6 @@
-/** The names of hosts, and their use in sentences that name nodes by id. */
+/** The names of hosts, and their use in events, which name nodes by id. */
 import { expect, test } from "bun:test";
-import { hostNamesOf, withHosts } from "../../src/ui/page/host_names.ts";
+import { hostNamesOf, shortEventText } from "../../src/ui/page/host_names.ts";
 
 test("a host is named by its member name, its advertised name, its machine or its address, and never like another", () => {
   const names = hostNamesOf([
@@ -31,5 +31,5 @@ test.each([
   ["no leader 1.5 s after the start", "no leader 1.5 s after the start"],
 ])("%s", (text, expected) => {
   const names = new Map(["a", "b", "$&"].map((name, at) => [at + 1, name]));
-  expect(withHosts(text, names)).toBe(expected);
+  expect(shortEventText(text, names)).toBe(expected);
 });

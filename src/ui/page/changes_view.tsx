@@ -7,6 +7,7 @@ import type { Gap, Item, Scope } from "./change_feed.ts";
 import { ChangeList, releaseHolds } from "./change_state.ts";
 import { CommandLine } from "./command_line.tsx";
 import { ErrorNotice, fieldOf, submitTo } from "./form.tsx";
+import { named } from "./hosts.ts";
 import { kvCommand } from "./key_commands.ts";
 import { KeyInput, typedBytes } from "./key_field.tsx";
 import { Link } from "./link.tsx";
@@ -55,7 +56,7 @@ export function ChangesView(): JSX.Element {
       </div>
       <Filter scope={scope} author={author} />
       {staleness.value !== null && (
-        <p class="small warning inset">Changes may be missing, and reverts are disabled: {staleness.value}.</p>
+        <p class="small warning inset">Changes may be missing, and reverts are disabled: {named(staleness.value)}.</p>
       )}
       {list.failure.value !== null && <Failure key={displayId(list)} failure={list.failure.value} scope={scope} />}
       {revert !== null && isListed !== true && (
@@ -162,10 +163,7 @@ function Revisions({ list, items }: { readonly list: ChangeList; readonly items:
             items.length > 0 && <p>There are no older changes.</p>
           ))}
         {items.some((item) => item.kind === "entry" && item.author === null) && (
-          <p>
-            No author is recorded while users are disabled, or until proa cluster upgrade has raised the feature level
-            to 8.
-          </p>
+          <p>No author is recorded while users are disabled.</p>
         )}
       </div>
     </>

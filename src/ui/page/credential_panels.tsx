@@ -11,6 +11,7 @@ import { certificates, joinTokens, policy, policyStaleness, readCredentials } fr
 import * as api from "./api.ts";
 import { CommandLine, connectedText } from "./command_line.tsx";
 import { ErrorNotice, useFormFocus } from "./form.tsx";
+import { advertisedHosts, named } from "./hosts.ts";
 import { view } from "./state.ts";
 import { capitalize, dateTime } from "./texts.ts";
 import { displayName } from "./bytes.ts";
@@ -35,7 +36,9 @@ export function CertificatesPanel(): JSX.Element {
       <tr key={keyOf(certificate)} data-certificate={serial}>
         <td class="who">
           {name === null ? <span class="dim">unknown user</span> : displayName(name)}
-          {node !== null && <span class="dim"> on the host of node {node}</span>}
+          {node !== null && (
+            <span class="dim"> on {advertisedHosts.value.get(node) ?? `the host of node ${node}`}</span>
+          )}
           <p class="mono dim">{serial}</p>
         </td>
         <td data-label="expires">{expiresAt === null ? "–" : dateTime(Date.parse(expiresAt))}</td>
@@ -94,7 +97,7 @@ function certificateRevocation(
   { serial, name, node }: Json<"clientCertificate">,
   onRevoked: (revoked: Json<"revokedCertificate">) => void,
 ): Revocation {
-  const replacement = ` Node ${node} replaces the certificate on its host, but exported copies stay revoked.`;
+  const replacement = named(` Node ${node} replaces the certificate on its host, but exported copies stay revoked.`);
   const levels = view.value?.nodes.flatMap(({ status }) => status?.level?.agreed ?? []) ?? [];
   const raisesLevel = levels.length > 0 && Math.max(...levels) < featureLevels.revocation;
   const rise = ` This raises the feature level to ${featureLevels.revocation}, after which older builds cannot run.`;

@@ -4,6 +4,7 @@ import { diagnose } from "../../doctor/diagnose.ts";
 import type { Examination } from "../../doctor/examination.ts";
 import { collect, type ReportRoute } from "../../doctor/collect.ts";
 import type { Finding } from "../../doctor/finding.ts";
+import { hostsOf } from "../../lib/node_hosts.ts";
 import * as api from "./api.ts";
 import { surveyOf, viewOf } from "./cluster_view.ts";
 import { defaultSpace } from "./location.ts";
@@ -120,5 +121,6 @@ async function examine(previous: Diagnosis | null): Promise<Diagnosis | null> {
   const names = new Map(members?.servers.flatMap(({ id, name }) => (name === undefined ? [] : [[id, name] as const])));
   const machineNames = new Map(previous?.machineNames);
   for (const [id, { host }] of machines) if (host !== null) machineNames.set(id, host);
-  return { sample, examination, findings: diagnose(examination), names, machineNames, isComplete };
+  const findings = diagnose(examination, hostsOf(sample.nodes));
+  return { sample, examination, findings, names, machineNames, isComplete };
 }

@@ -1,11 +1,11 @@
 /** The findings of the checks of `proa doctor`, the last backup and the expiry of the CA. */
 import type { JSX } from "preact";
 import type { Json } from "../../api/types.ts";
-import type { Severity } from "../../doctor/finding.ts";
+import type { Finding, Severity } from "../../doctor/finding.ts";
 import { summaryText } from "../../doctor/summary.ts";
 import { CommandLine } from "./command_line.tsx";
 import { type Diagnosis, diagnosis } from "./diagnosis.ts";
-import { named } from "./hosts.ts";
+import { advertisedHosts, named } from "./hosts.ts";
 import { disconnectedSince } from "./state.ts";
 import * as texts from "./texts.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
@@ -46,14 +46,8 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
     <>
       <ul class="findings">
         <li>{named(summaryText(examination.view, findings))}.</li>
-        {findings.map(({ severity, check, message, command, runsElsewhere }, at) => (
-          <li key={at} data-check={check}>
-            <b class={classes[severity]}>{severity}</b>
-            <div>
-              <p>{named(texts.capitalize(message))}.</p>
-              <CommandLine command={command} runsElsewhere={runsElsewhere} />
-            </div>
-          </li>
+        {findings.map((finding, at) => (
+          <FindingRow key={at} finding={finding} />
         ))}
       </ul>
       {!isRoot && (
@@ -76,6 +70,21 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
         )}
       </dl>
     </>
+  );
+}
+
+function FindingRow({ finding }: { readonly finding: Finding }): JSX.Element {
+  const { severity, check, message, command, runsElsewhere = false, runsOn = [] } = finding;
+  // The page cannot know whether the browser runs on that host.
+  const runsOnHost = runsOn.some((id) => advertisedHosts.value.has(id));
+  return (
+    <li data-check={check}>
+      <b class={classes[severity]}>{severity}</b>
+      <div>
+        <p>{named(texts.capitalize(message))}.</p>
+        <CommandLine command={command} runsElsewhere={runsElsewhere || runsOnHost} />
+      </div>
+    </li>
   );
 }
 

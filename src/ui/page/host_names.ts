@@ -1,5 +1,6 @@
-/** Names nodes by their hosts, also in the sentences of the nodes, which use ids. Pure. */
+/** The short names of nodes in tables, buttons and events. Pure. */
 import { isAddress, isLoopbackName, parseHost } from "../../lib/hosts.ts";
+import { replaceMentions } from "../../lib/node_hosts.ts";
 import { listText } from "../../lib/phrases.ts";
 
 export type HostNames = ReadonlyMap<number, string>;
@@ -30,19 +31,13 @@ function preferredName({ service, name, machine }: HostFacts): string {
   return name ?? (isAddress(advertised) || isLoopbackName(advertised) ? (machine ?? advertised) : advertised);
 }
 
-const idList = String.raw`\d+(?:(?:, \d+)* and \d+)?`;
-/** A quotation, which may hold a key and stays unchanged, or ids after a noun. */
-const mention = new RegExp(
-  String.raw`"(?:[^"\\]|\\.)*"|\b(?:([Nn]ode |[Ll]eader )(\d+)|([Nn]odes \(?|voters |learners )(${idList}))(?![.,]?\w)`,
-  "g",
-);
-
-/** Replaces `node 2` by `db2`, and `voters 1 and 2` by `voters db1 and db2`. A former member keeps its id. */
-export function withHosts(text: string, names: HostNames): string {
-  return text.replaceAll(mention, (whole, singular?: string, id?: string, plural?: string, list?: string) => {
-    const ids = (id ?? list)?.match(/\d+/g)?.map(Number) ?? [];
-    if (!ids.some((each) => names.has(each))) return whole;
-    const noun = (singular ?? plural ?? "").replace(/^nodes? $/i, "");
-    return noun + listText(ids.map((each) => names.get(each) ?? `node ${each}`));
+/**
+ * Replaces `node 2` by `db2`, and `voters 1 and 2` by `voters db1 and db2`. An event lists many nodes, and would be hard to
+ * read with both the id and the host of each. A former member keeps its id.
+ */
+export function shortEventText(text: string, names: HostNames): string {
+  return replaceMentions(text, ({ noun, ids }) => {
+    if (!ids.some((id) => names.has(id))) return null;
+    return noun.replace(/^nodes? $/i, "") + listText(ids.map((id) => names.get(id) ?? `node ${id}`));
   });
 }

@@ -1,17 +1,22 @@
 /** The names that the page gives to the nodes. */
 import { computed } from "@preact/signals";
+import { hostsOf, withHostNames } from "../../lib/node_hosts.ts";
 import { diagnosis } from "./diagnosis.ts";
-import { hostNamesOf, withHosts } from "./host_names.ts";
-import { currentView, isDemo, latest } from "./state.ts";
+import { hostNamesOf, shortEventText } from "./host_names.ts";
+import { isDemo, latest } from "./state.ts";
 
 /** Changes only with the members, unlike the sample, so that a poll does not redraw every name. */
 const membersText = computed(() => latest.value?.nodes.map(({ id, service }) => `${id} ${service}`).join());
 
+const members = computed(() => (membersText.value === undefined ? [] : (latest.peek()?.nodes ?? [])));
+
+/** The nodes of a demo have no hosts. */
+export const advertisedHosts = computed(() => hostsOf(members.value));
+
 const hostNames = computed(() => {
   const { names, machineNames } = diagnosis.value ?? {};
-  const nodes = membersText.value === undefined ? [] : (latest.peek()?.nodes ?? []);
   return hostNamesOf(
-    nodes.map(({ id, service }) => ({ id, service, name: names?.get(id), machine: machineNames?.get(id) })),
+    members.value.map(({ id, service }) => ({ id, service, name: names?.get(id), machine: machineNames?.get(id) })),
   );
 });
 
@@ -20,7 +25,12 @@ export function hostOf(id: number): string {
   return hostNames.value.get(id) ?? `node ${id}`;
 }
 
-/** `text` with hosts instead of ids. The Raft view of a demo keeps the ids, which its ring and its commands use. */
+/** `text` with the host of each node that has one, as the commands print it: `node 2 (host-b)`. */
 export function named(text: string): string {
-  return isDemo.value && currentView.value === "raft" ? text : withHosts(text, hostNames.value);
+  return withHostNames(text, advertisedHosts.value);
+}
+
+/** The text of an event. A demo keeps the ids, which its ring and its commands use. */
+export function eventText(text: string): string {
+  return isDemo.value ? text : shortEventText(text, hostNames.value);
 }

@@ -3,12 +3,13 @@ import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
+import { hostsOf } from "../../lib/node_hosts.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import * as api from "./api.ts";
 import type { ClusterView, NodeView } from "./cluster_view.ts";
 import { CommandLine } from "./command_line.tsx";
 import { diagnosis } from "./diagnosis.ts";
-import { hostOf } from "./hosts.ts";
+import { hostOf, named } from "./hosts.ts";
 import { session } from "./session.ts";
 import { knownServices } from "./state.ts";
 import { duration, list, moment } from "./texts.ts";
@@ -184,7 +185,8 @@ async function applyChange({ change }: Plan): Promise<void> {
   if ("add" in change) {
     const { id } = change.add;
     const command = proa`node start --id ${id} --join ${knownServices()[0] ?? location.host} --data ${`./n${id}`}`;
-    nextStep.value = { text: "The node was added as a learner. Start it on its host, then promote it:", command };
+    const host = hostsOf([change.add]).get(id) ?? "its host";
+    nextStep.value = { text: `The node was added as a learner. Start it on ${host}, then promote it:`, command };
   } else if (outcome.value.needs_ca_rotation === true) {
     const text =
       "The removed host still has the key of the cluster's CA. Erase its disk, or replace the CA, and renew the contexts of all clients during the overlap:";
@@ -205,7 +207,11 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
       )}
       <p class="row small">
         <CommandLine command={command} />
-        {outcome.ok ? <span>{effectText(outcome.value)}</span> : <span class="error">{api.failureText(outcome)}</span>}
+        {outcome.ok ? (
+          <span>{effectText(outcome.value)}</span>
+        ) : (
+          <span class="error">{named(api.failureText(outcome))}</span>
+        )}
       </p>
       <div class="row">
         {outcome.ok && (

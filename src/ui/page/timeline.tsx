@@ -3,7 +3,7 @@ import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { wantsSteps } from "./events.ts";
-import { hostOf, named } from "./hosts.ts";
+import { eventText, hostOf } from "./hosts.ts";
 import { Badge } from "./node_table.tsx";
 import {
   seekTo,
@@ -200,8 +200,8 @@ function Entry({ event, mark }: { readonly event: TimelineEvent; readonly mark: 
       </time>
       <Badge id={node ?? "!"} state={node === null ? "you" : isLeaderEvent ? "leader" : "follower"} />
       <span>
-        {node !== null && <span class="subject">{named(`Node ${node}`)}: </span>}
-        {node === null ? text : named(text)}
+        {node !== null && <span class="subject">{eventText(`Node ${node}`)}: </span>}
+        {node === null ? text : eventText(text)}
       </span>
     </li>
   );
