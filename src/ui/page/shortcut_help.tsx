@@ -4,11 +4,9 @@ import { shortcutsAreOn, toggleShortcuts } from "./shortcuts.ts";
 
 export function ShortcutHelp(): JSX.Element {
   return (
-    <details class="shortcuts small dim">
+    <details class="small dim inset">
       <summary>Keyboard shortcuts</summary>
-      <p>
-        <kbd>/</kbd> finds a key. In the Raft view, <kbd>1</kbd> to <kbd>9</kbd> select a node, and <kbd>P</kbd> pauses.
-      </p>
+      <p>/ finds a key. In the Raft view, 1 to 9 select a node, and P pauses.</p>
       <label class="row">
         <input type="checkbox" checked={shortcutsAreOn.value} onChange={toggleShortcuts} />
         Use single-key shortcuts
