@@ -26,6 +26,15 @@ export async function headerIsBriefOnPhones(page: Page): Promise<void> {
   }
 }
 
+/** Needs the window of a phone. The command of a panel takes one line. */
+export async function commandsFitPhones(page: Page): Promise<void> {
+  await openView(page, "Access");
+  await page.getByRole("button", { name: "proa role ls" }).waitFor();
+  const heights = await page.locator(".head > .command").evaluateAll((all) => all.map((one) => one.clientHeight));
+  expect(Math.max(...heights)).toBeLessThan(30);
+  await openView(page, "Overview");
+}
+
 /** Needs the window of a phone, which may have a keyboard too, and leaves that of a desktop. */
 export async function shortcutsCanBeDisabled(page: Page): Promise<void> {
   const toggle = page.getByRole("checkbox", { name: "single-key shortcuts" });

@@ -8,7 +8,7 @@ import { button, focusFollowsForms, openView, requestsDuring } from "./controls.
 /** Begins on a demo's address without a view, and ends on the overview. */
 export async function viewsHaveAddresses(page: Page): Promise<void> {
   const { origin, hash } = new URL(page.url());
-  await page.getByRole("region", { name: "Hosts" }).getByRole("link", { name: "Inject a fault" }).click();
+  await page.getByRole("region", { name: "Hosts" }).getByRole("link", { name: "Raft view" }).click();
   await page.getByText("Select a node or link to inject faults").waitFor();
   expect(page.url()).toBe(`${origin}/?view=raft${hash}`);
   const links = page.getByRole("navigation").getByRole("link");

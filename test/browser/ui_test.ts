@@ -4,7 +4,12 @@ import { hostname } from "node:os";
 import type { Page } from "playwright-core";
 import { browserIsMissing, expectAccessible, expectPresentable, withPage } from "./browser.ts";
 import { button, focusFollowsForms, openView, showValue } from "./controls.ts";
-import { headerIsBriefOnPhones, shortcutsCanBeDisabled, verdictLeadsHeader } from "./header_steps.ts";
+import {
+  commandsFitPhones,
+  headerIsBriefOnPhones,
+  shortcutsCanBeDisabled,
+  verdictLeadsHeader,
+} from "./header_steps.ts";
 import { keysAreEdited, largeFolderIsCounted, valuesAreHidden } from "./keys_steps.ts";
 import { longNumbersFit } from "./long_numbers.ts";
 import {
@@ -33,6 +38,7 @@ test.skipIf(browserIsMissing !== null)(name, async () => {
       await viewsHaveAddresses(page);
       await verdictLeadsHeader(page);
       await headerIsBriefOnPhones(page);
+      await commandsFitPhones(page);
       await shortcutsCanBeDisabled(page);
       await idleClusterShowsNoLoad(page);
       await openView(page, "Keys");

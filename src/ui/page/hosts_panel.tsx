@@ -32,11 +32,6 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
           {texts.plural(cluster.voters.length, "voter")}; a quorum is {cluster.quorum}
         </span>
         <span class="grow" />
-        {isDemo.value && (
-          <span class="small">
-            <Link to={{ view: "raft" }}>Inject a fault</Link>
-          </span>
-        )}
         {isRoot && <AddButton cluster={cluster} />}
       </div>
       <div class="hosts">
@@ -72,6 +67,11 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
           </tbody>
         </table>
       </div>
+      {isDemo.value && (
+        <p class="small dim inset">
+          To inject faults, open the <Link to={{ view: "raft" }}>Raft view</Link>.
+        </p>
+      )}
       {isRoot && <MemberChange cluster={cluster} />}
     </section>
   );
