@@ -122,4 +122,40 @@ export const exceptions: readonly Exception[] = [
       },
     ],
   },
+  {
+    file: "test/browser/ui_test.ts",
+    title: "the dashboard shows what happens, and does what it is told",
+    corrects: "The dashboard of a demo opened on Raft's internals, and its sentences named a node twice.",
+    runsOnlyCorrected: true,
+    edits: [
+      { find: `await page.locator('[data-row="3"]').waitFor();`, replace: "" },
+      {
+        find: "await linksAreCutAndHealed(page, demo);",
+        replace: 'await openView(page, "Raft"); await linksAreCutAndHealed(page, demo);',
+      },
+      { find: "{lost} is stopped", replace: '{"Node " + leader} is stopped' },
+      ...[
+        { find: "Select a node or link to inject faults", replace: "To inject faults" },
+        { find: "{hostOf(leader)} is the leader", replace: '{"Node " + leader} is the leader' },
+        { find: String.raw`/\bnodes? \d/i`, replace: String.raw`/\bnodes? \d(?! is the leader)/i` },
+      ].map((edit) => ({ ...edit, path: "test/browser/overview_steps.ts" })),
+    ],
+  },
+  {
+    file: "test/browser/access_changes_test.ts",
+    title: "the dashboard shows access and changes, and reverts a revision",
+    corrects:
+      "A command from the dashboard could act on another cluster, and a revert did not name the author of a hotfix.",
+    runsOnlyCorrected: true,
+    edits: [
+      {
+        find: 'await textsOf(page.locator("main .head .command"))',
+        replace: '(await textsOf(page.locator("main .head .command"))).map((text) => text.split(" --cluster-id")[0])',
+      },
+      {
+        find: '"skip app/later (it has been changed since)"',
+        replace: 'expect.stringContaining("skip app/later (it has been changed since)")',
+      },
+    ],
+  },
 ];

@@ -145,8 +145,8 @@ function opensSecureDemo(page: Page): Promise<void> {
     try {
       await until("proa ui prints a link", () => Promise.resolve(terminal.output.includes("Ctrl-C")));
       await page.goto(/http:\S+/.exec(terminal.output)?.[0] ?? "");
+      await openView(page, "Raft");
       await page.getByText("Select a node or link to inject faults").waitFor();
-      expect(await page.locator("main > *").first().getAttribute("id")).toBe("cluster");
       await until("proa ui prints the next link", () => Promise.resolve(terminal.output.includes("another one")));
     } finally {
       await terminal.type("\x03");
