@@ -4,6 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import pagePackages from "./page_packages.json" with { type: "json" };
+import { thirdPartyNotices } from "./package/notices.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const bundleFile = join(root, "src", "ui", "bundle.ts");
@@ -52,6 +53,7 @@ async function buildPage(): Promise<void> {
     '<meta name="viewport" content="width=device-width,initial-scale=1"><meta name="color-scheme" content="light dark">',
     `<link rel="icon" href="${icon}"><style>${style}</style></head>`,
     `<body><div id="app"></div><noscript>The dashboard needs JavaScript.</noscript><script type="module">${safeScript}</script></body></html>\n`,
+    `<!--\n${thirdPartyNotices("This page", [])}-->\n`,
   ].join("");
   const text = [
     "/** The dashboard as browsers get it. Generated from src/ui/page by scripts/build_page.ts: do not edit. */",

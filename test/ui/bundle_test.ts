@@ -2,17 +2,26 @@
 import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { pageIsCurrent } from "../../scripts/build_page.ts";
+import pagePackages from "../../scripts/page_packages.json" with { type: "json" };
 import { bundle } from "../../src/ui/bundle.ts";
 
 test("src/ui/bundle.ts is up to date", () => {
   expect(pageIsCurrent() ? "" : "run: bun scripts/build_page.ts").toBe("");
 });
 
-test("the compressed page is at most 235 KB", () => {
-  expect(gzipSync(bundle.html).length).toBeLessThanOrEqual(235_000);
+test("the compressed page is at most 240 KB", () => {
+  expect(gzipSync(bundle.html).length).toBeLessThanOrEqual(240_000);
 });
 
 test("the page references no external URLs", () => {
-  const addresses = [...bundle.html.matchAll(/https?:\/\/[^\s"'`)<]+/g)].map(([address]) => address);
+  const [page] = bundle.html.split("</html>"); // the notices follow
+  const addresses = [...page.matchAll(/https?:\/\/[^\s"'`)<]+/g)].map(([address]) => address);
   expect(addresses.filter((address) => !address.startsWith("http://www.w3.org/"))).toEqual([]);
+});
+
+test("the page ends with the licences of its packages, in one comment", () => {
+  const [, notices] = bundle.html.split("</html>\n");
+  expect(notices).toMatch(/^<!--\n(?:(?!--!?>)[^])*-->\n$/);
+  for (const name of pagePackages) expect(notices).toContain(`\n${name} `);
+  expect(notices).toContain("Permission is hereby granted");
 });

@@ -4,9 +4,11 @@ import { shortcutsAreOn, toggleShortcuts } from "./shortcuts.ts";
 
 export function ShortcutHelp(): JSX.Element {
   return (
-    <details class="small dim inset">
+    <details class="shortcuts small dim">
       <summary>Keyboard shortcuts</summary>
-      <p>/ finds a key. In the Raft view, 1 to 9 select a node, and P pauses.</p>
+      <p>
+        <kbd>/</kbd> finds a key. In the Raft view, <kbd>1</kbd> to <kbd>9</kbd> select a node, and <kbd>P</kbd> pauses.
+      </p>
       <label class="row">
         <input type="checkbox" checked={shortcutsAreOn.value} onChange={toggleShortcuts} />
         Use single-key shortcuts
