@@ -82,16 +82,21 @@ const adviceOfCommand = new Map<Hint, (hosts: string | null) => string>([
 
 /** Says where and how to run the command. Nodes do not report how they were started. */
 export function withInstructions(finding: Finding, hosts: NodeHosts): Finding {
-  const { message, command, runsOn = [] } = finding;
+  const { message, command, nodes, runsOn = [] } = finding;
   const names = hostList(runsOn, hosts);
   const place = names.length === 0 ? null : listText(names);
   const advice = adviceOfCommand.get(command);
   if (advice !== undefined) return { ...finding, message: `${message}; ${advice(place)}` };
   const runs = (name: string): boolean => commandsIn(command).some((each) => isCommand(each, name));
   const clauses = [message];
-  if (runs("node stop") && runs("node start"))
+  const isRestart = runs("node stop") && runs("node start");
+  if (isRestart)
     clauses.push("keep the node's other flags when you restart it, and repeat proa node install for a service");
-  if (place !== null) clauses.push(`run this on ${place}`);
+  // A restart has the directory of one node, and the others must not restart at the same time.
+  const others = isRestart ? hostList(nodes, hosts).filter((name) => !names.includes(name)) : [];
+  const repetition =
+    others.length === 0 ? "" : `, and then repeat the steps on ${listText(others)}, one host at a time`;
+  if (place !== null) clauses.push(`run this on ${place}${repetition}`);
   return { ...finding, message: clauses.join("; ") };
 }
 

@@ -66,10 +66,20 @@ test.each([
 ])("the fix for %s names its host", (_, situation, command, instruction) => {
   const examination = examine(situation);
   const isMeant = (finding) => hintText(finding.command).includes(command);
-  expect(diagnose(examination, hostsOf(servers)).find(isMeant)?.message).toContain(instruction);
+  const { message } = diagnose(examination, hostsOf(servers)).find(isMeant);
+  expect(message).toContain(instruction);
+  expect(message).not.toContain("repeat the steps");
   const json = findingJson(diagnose(examination).find(isMeant), command);
   expect(json.message).not.toMatch(/on host-/);
   expect(Object.keys(json).sort()).toEqual(["check", "command", "here", "message", "name", "nodes", "severity"]);
+});
+
+test("a fix for several hosts begins with one, and names the others", () => {
+  const examination = examine({ machine: { start: { ...start, takes_faults: true } } });
+  examination.machines.set(2, examination.machines.get(3));
+  const { message } = diagnose(examination, hostsOf(servers)).find(({ message }) => message.includes("injection"));
+  expect(message).toStartWith("nodes 2 and 3 have fault injection enabled");
+  expect(message).toEndWith("run this on host-b, and then repeat the steps on host-c, one host at a time");
 });
 
 test("a fix that any client can run names no host", () => {

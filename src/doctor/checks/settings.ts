@@ -13,7 +13,7 @@ const networkFileSystems = new Set(["nfs", "cifs", "smb", "smb2", "9p"]);
 
 interface Rule {
   readonly applies: (node: StartedNode, examination: Examination) => boolean;
-  readonly describe: (nodes: string) => string;
+  readonly describe: (nodes: string, count: number) => string;
   readonly fix: (examination: Examination, id: number) => Fix;
 }
 
@@ -44,13 +44,15 @@ const rules: readonly Rule[] = [
       !isExposed(start.replicate) &&
       view.health !== "healthy" &&
       reports.some(({ servers }) => servers.some((server) => server.id === id && isExposed(server.replicate))),
-    describe: (nodes) => `${nodes} listens for peers on a loopback address, which other hosts cannot reach`,
+    describe: (nodes, count) =>
+      `${nodes} ${count === 1 ? "listens" : "listen"} for peers on a loopback address, which other hosts cannot reach`,
     fix: (examination, id) =>
       restartWith(examination, id, { flags: ["--listen", "0.0.0.0", "--listen-client", "0.0.0.0"] }),
   },
   {
     applies: ({ start }) => start.takes_faults && isExposed(start.service),
-    describe: (nodes) => `${nodes} has fault injection enabled: --allow-faults is for tests`,
+    describe: (nodes, count) =>
+      `${nodes} ${count === 1 ? "has" : "have"} fault injection enabled: --allow-faults is for tests`,
     fix: (examination, id) => restartWith(examination, id, { flags: [] }), // a restart does not inherit --allow-faults
   },
   {
@@ -89,7 +91,7 @@ export function settingFindings(examination: Examination): readonly Finding[] {
         check: "settings",
         nodes,
         here,
-        message: describe(nodesText(nodes)),
+        message: describe(nodesText(nodes), nodes.length),
         ...fix(examination, first.id),
       },
     ];
