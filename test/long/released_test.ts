@@ -40,6 +40,7 @@ const samples: Readonly<Record<string, Sample>> = {
   "92a8347": { snapshot: { keys: 38, revision: 41 }, committedIndex: 46, users, space: team },
   "33df7d8": { snapshot: { keys: 38, revision: 41 }, committedIndex: 46, users, space: team },
   "5222e1e4": { snapshot: { keys: 39, revision: 42 }, committedIndex: 48, users, space: team },
+  "14e8152c": { snapshot: { keys: 39, revision: 42 }, committedIndex: 47, users, space: team },
 };
 
 const samplePath = (...names: string[]): string => join(import.meta.dirname, "..", "released", ...names);
