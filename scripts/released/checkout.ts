@@ -41,6 +41,16 @@ const sharedModules = [
 /** The released dashboard need not be built. */
 const pageModules = ["scripts/build_page.ts", "src/ui/bundle.ts"];
 
+/** Tests start nodes with these settings, and the new executable's Bun exits on a setting that it no longer has. */
+const engineModule = "src/runtime/bun_settings.ts";
+
+/** Except in the slow variants, these hosts would run the released nodes and commands in the test's process. */
+const hostsOnExecutable = {
+  file: "test/e2e/embedded_host.ts",
+  find: 'import { runsAllSetups } from "../helpers/all_setups.ts";',
+  replace: "const runsAllSetups = true;",
+};
+
 /** Runs `use` with the directory of a new checkout, and removes it afterwards. */
 export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Promise<T> {
   const checkout = mkdtempSync(join(tmpdir(), "proa-released-"));
@@ -48,9 +58,9 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
     chmodSync(checkout, 0o755); // some tests run as another user
     execFileSync("git", ["clone", "--quiet", "--shared", "--no-checkout", root, checkout]);
     execFileSync("git", ["checkout", "--quiet", "--detach", latestRelease], { cwd: checkout });
-    for (const path of [...programModules, ...libraryModules, ...sharedModules, ...pageModules])
+    for (const path of [...programModules, ...libraryModules, ...sharedModules, ...pageModules, engineModule])
       forward(checkout, path);
-    for (const edit of toleratedAdditions) applyEdit(checkout, edit);
+    for (const edit of [hostsOnExecutable, ...toleratedAdditions]) applyEdit(checkout, edit);
     // With the released lockfile, `npm test` would reinstall the packages of this clone.
     for (const path of ["package.json", "package-lock.json"]) copyFileSync(join(root, path), join(checkout, path));
     symlinkSync(join(root, "node_modules"), join(checkout, "node_modules"));

@@ -17,108 +17,128 @@ export interface Exception {
   readonly forwards?: readonly string[] | undefined;
 }
 
-const droppedHistory = "An alarm dropped the history even if that could not clear the alarm.";
-const newHost = "The advice for a corrupt raft.db demanded a new host, although the other voters can repair the node.";
-const compactBefore = (find: string) => [{ find, replace: `await succeed(cluster, "cluster", "compact"); ${find}` }];
+const quotedValue = "Errors of imports, waits and increments could quote a value.";
+const newNote = "Nothing was wrong. The test reads stderr together with stdout, and stderr has a new note or warning.";
 
 export const exceptions: readonly Exception[] = [
   {
     file: "test/e2e/transcripts_test.ts",
     title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
-    corrects: "proa cert revoke reported success for a serial number that identified no certificate.",
+    corrects: `${quotedValue} The transcripts also name the newest feature level, and a note that was reworded.`,
     edits: [
-      { path: "test/e2e/other_verbs.txt", find: "cert revoke 0A", replace: "cert revoke serial=0A" },
-      // This hint lists the parameters of its route, so it grows with each new parameter.
-      { path: "test/e2e/routes.txt", find: 'revision, at, count"', replace: 'revision, at, count, search"' },
+      { path: "test/e2e/verbs.txt", find: "feature level 8 already", replace: "feature level … already" },
+      { path: "test/e2e/verbs.txt", find: '"before":8,"after":8', replace: '"before":…,"after":…' },
+      { path: "test/e2e/verbs.txt", find: 'integer: "many"', replace: "integer" },
+      { path: "test/e2e/verbs.txt", find: "that use etcd, HTTP or proa up to 0.3.0", replace: "that use …" },
     ],
   },
   {
-    file: "test/long/alarms_test.ts",
-    title: "a follower's full disk blocks puts until keys are deleted",
-    corrects: droppedHistory,
-    runsOnlyCorrected: true,
-    edits: compactBefore('await until("node 3 has given space back"'),
-  },
-  {
-    file: "test/long/alarms_test.ts",
-    title: "deleting scattered keys on a nearly full disk clears the alarm and frees their space",
-    corrects: droppedHistory,
-    runsOnlyCorrected: true,
-    edits: compactBefore('await until("the garbage is reclaimed"'),
-  },
-  {
-    file: "test/long/generated/round_trips_test.ts",
-    title: "keys survive an export, an import and the undo of a delete",
-    corrects: "An import stored a key that is named by its lease without that lease, and such a key failed an export.",
-    runsOnlyCorrected: true,
+    file: "test/cli/counter_test.ts",
+    title: "a counter keeps its lease, and a non-integer value is left unchanged",
+    corrects: quotedValue,
     edits: [
-      { find: String.raw` or \"$1\" != \"jsonl\"`, replace: "" },
-      { find: "count=$(listing |", replace: String.raw`count=$(listing "select(.lease == 0 or \"$1\" != \"env\")" |` },
-    ].map((edit) => ({ ...edit, path: "test/long/generated/steps/round_trips.sh" })),
+      { find: "`proa: error: Cannot add to t: ${says}`]", replace: 'expect.stringContaining(says.split(":")[0])]' },
+    ],
   },
   {
-    file: "test/e2e/connection_file_test.ts",
-    title: "a user of an --init cluster connects with one file, and one suggested grant ends each denial",
-    corrects: "A suggested grant for the space default could reach another space.",
-    edits: ["--lock nightly", "--lock once", "read --lock other"].map((grant) => ({
-      find: `.toBe("proa role grant app ${grant}")`,
-      replace: `.toBe("proa role grant app ${grant} --space default")`,
-    })),
+    file: "test/cli/secrets_test.ts",
+    title: "an error that quotes a value hides its password, and keeps the key",
+    corrects: quotedValue,
+    edits: [{ find: ' || !text.includes(name) || !text.includes("[secret]")', replace: " || !text.includes(name)" }],
   },
   {
-    file: "test/cli/windows_test.ts",
-    title: "lock is rejected on Windows with the reason",
-    corrects: "Nothing was wrong. The test lists the commands that Windows lacked, and proa lock works there.",
+    file: "test/cli/secrets_test.ts",
+    title: "the error of a parser hides the password in its input",
+    corrects: quotedValue,
+    edits: [{ find: '!(stdout + stderr).includes("[secret]") || leaks', replace: 'stderr === "" || leaks' }],
+  },
+  {
+    file: "test/client/wait_for_test.ts",
+    title: "waitFor names the last state at its timeout, and obeys its signal and close",
+    corrects: quotedValue,
+    edits: [{ find: 'the value was "old"', replace: "the key had another value" }],
+  },
+  {
+    file: "test/cli/members_test.ts",
+    title: "invalid arguments are rejected before any node is contacted",
+    corrects:
+      "A printed command acted on the cluster of the shell that it was pasted into. A hint now asks for the cluster's id.",
     edits: [
       {
-        find: "entry, ...args]);",
-        replace: 'entry, ...args]); if (name === "lock") return expect(stderr).not.toContain("not supported");',
+        find: '"hint: ");\n    }\n    expect(requests)',
+        replace: '"hint: ");\n    }\n    expect(requests.filter((each) => each !== "GET /livez"))',
       },
     ],
+  },
+  {
+    file: "test/e2e/checklist_test.ts",
+    title: "the advice about the CA covers a replaced host, and outlasts a restore with --init until --new-ca",
+    corrects: "Hints suggested a rotation of the CA without an overlap.",
+    edits: [
+      { find: 'CA → proa cert rotate";', replace: 'CA → proa cert rotate --overlap 24h";' },
+      { find: 'CA → proa cert rotate");', replace: 'CA → proa cert rotate --overlap 24h");' },
+    ],
+  },
+  {
+    file: "test/cli/apply_test.ts",
+    title: "a plan hides values and reports drift, and its apply prints an undo of one revision",
+    corrects: `${newNote} The JSON has new fields.`,
+    edits: [
+      { find: 'toStartWith("to apply this plan', replace: 'toContain("to apply this plan' },
+      { find: "changes.at(-1)).toEqual(", replace: "changes.at(-1)).toMatchObject(" },
+      { find: "y} --json`))).toEqual({", replace: "y} --json`))).toMatchObject({" },
+    ],
+  },
+  {
+    file: "test/cli/apply_test.ts",
+    title: "an apply warns if its undo exceeds one request",
+    corrects: newNote,
+    edits: [{ find: 'toBe("restored 2 keys, deleted 0 rev=6', replace: 'toEndWith("restored 2 keys, deleted 0 rev=6' }],
+  },
+  {
+    file: "test/e2e/keys_test.ts",
+    title: "revert, edit, export and import handle the largest keys and values that the etcd API can store",
+    corrects: newNote,
+    edits: [
+      { find: "/^restored 3 keys.*\\n$/", replace: "/^restored 3 keys.*\\n$/m" },
+      {
+        find: 'dump.jsonl -q"), await proa(diff)]).toEqual(["", ""])',
+        replace: 'dump.jsonl -q"), await proa(diff)]).toEqual([expect.stringMatching(/^proa: warning: .*\\n$/), ""])',
+      },
+    ],
+  },
+  {
+    file: "test/e2e/keys_test.ts",
+    title: "the printed undo command restores all keys of a large delete",
+    corrects: newNote,
+    edits: [{ find: "toStartWith(`restored ${count + 1} keys`)", replace: "toContain(`restored ${count + 1} keys`)" }],
   },
   {
     file: "test/client/signals_test.ts",
     title: "the table has every method of the library",
-    corrects: "Nothing was wrong. The test lists all methods, and apply is new.",
-    edits: [{ find: '"view.statesOf",', replace: '"view.statesOf view.apply client.apply",' }],
+    corrects: "Nothing was wrong. The test lists all methods, and two are new.",
+    edits: [{ find: '"view.statesOf",', replace: '"view.statesOf view.object admin.changeMembers",' }],
   },
   {
-    file: "test/long/disk_test.ts",
-    title: "P11 mid-log corruption is rejected with exit 9, and a torn tail is recovered",
-    corrects: newHost,
-    runsOnlyCorrected: true,
-    edits: [{ find: "hint: the log of this node cannot be trusted", replace: "hint: .*proa node repair --data" }],
-  },
-  {
-    file: "test/long/segment_repair_test.ts",
-    title: "a scrub replaces lost folders, and raises the alarm for a database that it cannot repair",
-    corrects: newHost,
-    edits: [{ find: "it may exit.*proa cluster remove 3", replace: "it may exit.*proa node repair --data" }],
-  },
-  {
-    file: "test/e2e/spares_test.ts",
-    title: "three voters and a spare survive the loss of two hosts, one after the other",
-    corrects:
-      "A replacement was reported as complete before the spaces had moved. The report now follows the last move.",
-    runsOnlyCorrected: true,
+    file: "test/long/configuration_test.ts",
+    title: "configuration goes from a pull request to production and back",
+    corrects: "Nothing was wrong. The guide shows the whole JSON of an apply, which has new fields.",
     edits: [
       {
-        find: "expect(b.log + c.log).toMatch(",
-        replace:
-          'await until("the report", () => (b.log + c.log).includes("takes its place")); expect(b.log + c.log).toMatch(',
+        path: "test/long/reader.ts",
+        find: "withoutTimes(output.",
+        replace: String.raw`withoutTimes(output.replace(/,"source":"[^"]*"|,"hotfixes":.*(?=\}$)/gm, "").`,
       },
     ],
   },
   {
-    file: "test/nightly/runbook_test.ts",
-    title: "the manual creates a cluster, replaces a host under writes, and restores all hosts",
-    corrects: "The procedure for a restore checked the health once, while the leaders of spaces could still be moving.",
-    runsOnlyCorrected: true,
+    file: "test/long/mixed_apply_test.ts",
+    title: "a node of 0.5.0 replicates any apply, and as the leader refuses only large ones",
+    corrects: "Nothing was wrong. The test expects an empty stderr, and a revert of several revisions now warns there.",
     edits: [
       {
-        path: "docs/operating/recovery.md",
-        find: "host-c$ proa cluster status --check",
-        replace: "host-c$ until proa cluster status --check; do sleep 1; done",
+        find: 'cluster.ok(..."kv revert --prefix large/ --rev 1 --until 2".split(" "))',
+        replace: 'cluster.proa("kv revert --prefix large/ --rev 1 --until 2".split(" ")).then(({ stdout }) => stdout)',
       },
     ],
   },

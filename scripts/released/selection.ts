@@ -14,7 +14,7 @@ const packaging = "test/long/project.ts";
 const omitted = [
   /\/platforms\//, // they need release files
   /\/sim\//, // they mutate the sources and count on seeds, which hold for one build only
-  /\/nightly\/(?!runbook_test)/, // only the runbook follows procedures of the manual
+  /\/extended\/(?!runbook_test)/, // only the runbook follows procedures of the manual
   /\/long\/(released_|.*upgrade_test)/, // they concern still older releases, which the current tests cover
   /\/generated\/operator_test/, // it parses the wording of hints, which any release may change
 ];

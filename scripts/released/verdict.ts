@@ -64,8 +64,8 @@ async function runIn(checkout: string, command: readonly string[]): Promise<Repo
   const child = spawn(process.execPath, [contained, ...command], {
     cwd: checkout,
     env: {
-      CHROMIUM: Bun.which("chromium-headless-shell") ?? undefined, // the tests of 0.5.0 look only for a full browser
       ...process.env,
+      PROA_E2E_PROGRAM: "binary", // otherwise most commands would run in the test's process, from the released sources
       NO_COLOR: "1",
       FORCE_COLOR: undefined,
       UPDATE: undefined, // it rewrites transcripts

@@ -13,6 +13,7 @@ import {
   obstacleToReleasedBuilds,
   release020,
   release030,
+  release050,
   releasedBinary,
 } from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
@@ -22,7 +23,7 @@ const value = "v".repeat(2000);
 /** Each build writes snapshots for the next to read. */
 const snapshots = "--snapshot-entries 20";
 
-for (const release of [latestRelease, release030, release020] as const) {
+for (const release of [latestRelease, release050, release030, release020] as const) {
   test.skipIf(obstacleToReleasedBuilds() !== null)(
     `a cluster that ${release} created with --init keeps every write and a held lock during a rolling upgrade${release === latestRelease ? " and a rollback" : ""}`,
     withHosts(async (a, b, c) => {

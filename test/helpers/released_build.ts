@@ -34,7 +34,7 @@ export const release050 = "b4409a5a";
 export const release060 = "14e8152c";
 
 /** A test that needs the behaviour of one version names that version instead. */
-export const latestRelease = release050;
+export const latestRelease = release060;
 
 export const allReleases = [...releasedCommits, release020, release030, release040, release050, release060] as const;
 

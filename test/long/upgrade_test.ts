@@ -14,7 +14,7 @@ import {
   release020,
   release030,
   release040,
-  release060,
+  release050,
 } from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -26,7 +26,7 @@ if (obstacle !== null) console.error(`the upgrade of a cluster is not tested: ${
 
 test
   .skipIf(obstacle !== null)
-  .each(variants([release040, latestRelease, release060], { extended: [release020, release030] }))(
+  .each(variants([release040, latestRelease], { extended: [release020, release030, release050] }))(
   "a cluster of %s with TLS and users is upgraded under writes, and its nodes can return to that release",
   (release) =>
     inTempDirectory(async (directory) => {
@@ -71,7 +71,7 @@ test
         })();
         for (const program of [proaBinary(), old]) {
           // In CI, only one node returns to an older release than the latest.
-          const changing = program === old && release !== release060 && !runsAllSetups ? hosts.slice(0, 1) : hosts;
+          const changing = program === old && release !== latestRelease && !runsAllSetups ? hosts.slice(0, 1) : hosts;
           for (const [at, host] of changing.entries()) {
             isObserved = true;
             await (at === 0 ? host.ok("proa node stop --data data") : host.kill("SIGTERM"));

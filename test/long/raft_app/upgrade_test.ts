@@ -11,6 +11,7 @@ import {
   release020,
   release030,
   release040,
+  release050,
   type Release,
   releasedSources,
 } from "../../helpers/released_build.ts";
@@ -58,6 +59,7 @@ for (const [release, form] of variants([[latestRelease, exact]], {
     [release020, plain],
     [release030, exact],
     [release040, exact],
+    [release050, exact],
   ],
 })) {
   test.skipIf(reason !== null)(
