@@ -163,18 +163,21 @@ export const exceptions: readonly Exception[] = [
   },
   {
     file: "test/browser/access_changes_test.ts",
-    title: "the dashboard shows access and changes, and reverts a revision",
+    title: "the dashboard shows access and changes, reverts a revision, and edits keys",
     corrects:
-      "A command from the dashboard could act on another cluster, and a revert did not name the author of a hotfix.",
-    runsOnlyCorrected: true,
+      "A printed command acted on the cluster of the shell that it was pasted into. A skipped key also has a longer note.",
     edits: [
       {
-        find: 'await textsOf(page.locator("main .head .command"))',
-        replace: '(await textsOf(page.locator("main .head .command"))).map((text) => text.split(" --cluster-id")[0])',
+        find: "(words) => `proa ${words}`",
+        replace: "(words) => expect.stringContaining(`proa ${words} --cluster-id`)",
       },
       {
         find: '"skip app/later (it has been changed since)"',
         replace: 'expect.stringContaining("skip app/later (it has been changed since)")',
+      },
+      {
+        find: '"proa kv revert --context shown --space default"',
+        replace: "/proa kv revert .* --space default --context shown/",
       },
     ],
   },
