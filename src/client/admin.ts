@@ -27,7 +27,7 @@ export type MemberReference = number | string;
 export interface MemberChangeOptions extends CallOptions {
   /** Runs the checks and returns the result, but changes nothing. */
   readonly dryRun?: boolean | undefined;
-  /** The same as `dryRun`. */
+  /** @deprecated Use `dryRun`. */
   readonly plan?: boolean | undefined;
 }
 
@@ -346,7 +346,8 @@ export class Admin {
     operationName: string,
     options: MemberChangeOptions,
   ): Promise<Json<"memberChangeResult">> {
-    const plan = options.dryRun === true || options.plan;
+    // oxlint-disable-next-line typescript/no-deprecated -- the former name keeps working
+    const plan = options.dryRun === true || (options.plan ?? options.dryRun);
     return this.call("POST /v1/members", { body: { ...change, plan } }, operationName, options);
   }
 

@@ -60,7 +60,7 @@ export async function add(
   if (current.before.learners.includes(id)) {
     if (learner || plan) return printChange(context, current, `node ${id} is a learner already`);
   } else {
-    const added = await adminOf(context).addLearner(add, { plan });
+    const added = await adminOf(context).addLearner(add, { dryRun: plan });
     if (plan) return showPlan(added, context);
     if (learner) return printChange(context, added, `node ${id} added as a learner`);
   }
@@ -100,9 +100,9 @@ export async function remove(
   context: Context,
 ): Promise<void> {
   const id = await adminOf(context).idOf(member);
-  if (!plan) await confirmRemoval(() => adminOf(context).removeMember(id, { plan: true }), yes, context);
+  if (!plan) await confirmRemoval(() => adminOf(context).removeMember(id, { dryRun: true }), yes, context);
   const isBeingUpgraded = hasOldLevel(await statusBeforeRemoval(context));
-  const change = await adminOf(context).removeMember(id, { plan });
+  const change = await adminOf(context).removeMember(id, { dryRun: plan });
   if (plan) showPlan(change, context);
   else printChange(context, change, `node ${id} removed permanently   ${changeText(change)}`);
   warnIfUnverified(change, isBeingUpgraded, context);
@@ -123,7 +123,7 @@ export async function setVoters(
   const wanted = await adminOf(context).idsOf(votersIn(ids));
   const apply = (isPlan: boolean): Promise<Change> =>
     unlessDone(
-      adminOf(context).setVoters(wanted, { plan: isPlan }),
+      adminOf(context).setVoters(wanted, { dryRun: isPlan }),
       (voters) => voters.join() === wanted.join(),
       context,
     );
@@ -217,7 +217,7 @@ async function currentAsChange(context: Context): Promise<Change> {
 }
 
 function promoteOnce(id: number, plan: boolean, context: Context): Promise<Change> {
-  return unlessDone(adminOf(context).promote(id, { plan }), (voters) => voters.includes(id), context);
+  return unlessDone(adminOf(context).promote(id, { dryRun: plan }), (voters) => voters.includes(id), context);
 }
 
 /** A change that was refused succeeds without effect if the voters are already as requested. */

@@ -41,14 +41,14 @@ export const adminMethodCalls: Readonly<Record<keyof Admin, CallDraw>> = {
   addLearner: (draw) =>
     planning(
       draw,
-      (admin) => admin.addLearner(serverOf(unusedId), { plan: true }),
+      (admin) => admin.addLearner(serverOf(unusedId), { dryRun: true }),
       ({ voters, learners }) => ({ voters, learners: [...learners, unusedId] }),
     ),
   promote(draw) {
     const { id } = draw.host;
     return planning(
       draw,
-      (admin) => admin.promote(referenceTo(draw, id), { plan: true }),
+      (admin) => admin.promote(referenceTo(draw, id), { dryRun: true }),
       ({ voters, learners }) => ({ voters: sorted([...without(voters, id), id]), learners: without(learners, id) }),
     );
   },
@@ -56,7 +56,7 @@ export const adminMethodCalls: Readonly<Record<keyof Admin, CallDraw>> = {
     const { id } = draw.host;
     return planning(
       draw,
-      (admin) => admin.removeMember(referenceTo(draw, id), { plan: true }),
+      (admin) => admin.removeMember(referenceTo(draw, id), { dryRun: true }),
       ({ voters, learners }) => ({ voters: without(voters, id), learners: without(learners, id) }),
     );
   },
@@ -65,7 +65,7 @@ export const adminMethodCalls: Readonly<Record<keyof Admin, CallDraw>> = {
     const references = voters.map((id) => referenceTo(draw, id));
     return planning(
       draw,
-      (admin) => admin.setVoters(references, { plan: true }),
+      (admin) => admin.setVoters(references, { dryRun: true }),
       () => ({ voters }),
     );
   },
