@@ -1,5 +1,6 @@
 /** The doctor says on which host a command must run. */
 import { expect, test } from "bun:test";
+import { recoveryFailureOf } from "../../src/api/cluster_view.ts";
 import { diagnose } from "../../src/doctor/diagnose.ts";
 import { findingJson } from "../../src/doctor/finding.ts";
 import { hintText } from "../../src/lib/errors.ts";
@@ -80,6 +81,14 @@ test("a fix for several hosts begins with one, and names the others", () => {
   const { message } = diagnose(examination, hostsOf(servers)).find(({ message }) => message.includes("injection"));
   expect(message).toStartWith("nodes 2 and 3 have fault injection enabled");
   expect(message).toEndWith("run this on host-b, and then repeat the steps on host-c, one host at a time");
+});
+
+test("beside a recovered node, the fix names only the hosts of the old nodes", () => {
+  const { reports, silent } = examine({ silent: [3] });
+  const failure = recoveryFailureOf({ cluster_id: "new", recovered_from: [reports[0].cluster_id] }, reports[0]);
+  const examination = examinationOf({ reports, silent: [{ ...silent[0], ...failure }] });
+  const { message } = diagnose(examination, hostsOf(servers)).find(({ check }) => check === "quorum");
+  expect(message).toEndWith("run this on host-a and host-b, or the two clusters diverge");
 });
 
 test("a fix that any client can run names no host", () => {
