@@ -86,7 +86,7 @@ describe("help", () => {
     expect(page.trimEnd().split("\n").length).toBeLessThanOrEqual(36);
     const [, , daily = "", all = ""] = page.split("\n\n");
     const lines = [...daily.matchAll(/^  (.+?)  /gm)].map(([, line]) => line);
-    expect(lines.map(commandProblem)).toEqual(Array(12).fill(null));
+    expect(lines.map(commandProblem)).toEqual(Array(13).fill(null));
     expect([...firstWords].filter((word) => !all.split(/[\s,]+/).includes(word))).toEqual([]);
   });
 

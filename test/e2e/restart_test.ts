@@ -46,7 +46,11 @@ test(
     expect(await a.ok("proa config print --reset-settings --data other/moved")).not.toContain("no_ui = true");
     await a.start("proa node start --existing --reset-settings --data other/moved");
     expect(a.log).toContain("dropping settings of the last start settings=--no-ui");
-    await a.fails("proa node start --reset-settings --data empty --exit-with-parent < /dev/null", 2, "there is no node in");
+    await a.fails(
+      "proa node start --reset-settings --data empty --exit-with-parent < /dev/null",
+      2,
+      "there is no node in",
+    );
   }),
 );
 

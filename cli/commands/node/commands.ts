@@ -44,24 +44,8 @@ const start = command({
     exitWithParent: flag("exit when stdin closes, for example when the parent process dies"),
   },
   optionGroups: {
-    "Options to create, join and restart a cluster": [
-      "init",
-      "advertise",
-      "join",
-      "token",
-      "existing",
-      "data",
-      "detach",
-    ],
-    "Further options for a cluster from --init": [
-      "tokenFile",
-      "learner",
-      "cluster",
-      "tlsSan",
-      "certLifetime",
-      "newCa",
-      "yes",
-    ],
+    "To create, join or restart": ["init", "advertise", "join", "token", "existing", "data", "detach"],
+    "More for a cluster from --init": ["tokenFile", "learner", "cluster", "tlsSan", "certLifetime", "newCa", "yes"],
     "Settings and the process": ["config", "resetSettings", "insecure", "exitWithParent"],
     Network: ["listen", "listenClient", "transport", "mtu", "clientCerts", "allowedHosts", "noUi"],
     "Memory, timing and snapshots": [
@@ -73,7 +57,7 @@ const start = command({
       "snapshotSize",
     ],
     Logs: ["logLevel", "logFormat", "auditLog", "auditWrites"],
-    "A static cluster, with a fixed list of nodes and your own certificates": [
+    "A static cluster, without --init": [
       "id",
       "servers",
       "members",
