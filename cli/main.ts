@@ -145,7 +145,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         const explained = await explain(error, failed);
         stopTimer?.(); // the search for the hosts must not turn this failure into a timeout
         const { withNamedHosts } = await import("./client/node_hosts.ts");
-        throw await withNamedHosts(explained, context);
+        throw await withNamedHosts(explained, process.argv.slice(2), context);
       }
     }
     case "version":

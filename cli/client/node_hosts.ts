@@ -2,7 +2,7 @@
 import type { Context } from "../context.ts";
 import type { Output } from "../output/output.ts";
 import { clientOf, clusterChoiceOf } from "./client.ts";
-import { nullIfFailed, type ProaError } from "../../src/lib/errors.ts";
+import { type ErrorCode, exitOfCode, type HintPart, nullIfFailed, type ProaError } from "../../src/lib/errors.ts";
 import {
   hostsOf,
   type MemberAddresses,
@@ -20,19 +20,14 @@ const remembered = new WeakMap<Output, NodeHosts>();
 
 /** Returns the hosts that the command has learned so far. It keeps those of members that have left since. */
 export function rememberHosts(
-  statuses: readonly { readonly servers: readonly MemberAddresses[] }[],
+  statuses: readonly { readonly servers?: readonly MemberAddresses[] }[],
   { output }: Pick<Context, "output">,
 ): NodeHosts {
   if (output.mode !== "table") return noHosts;
-  const learned = hostsOf(statuses.flatMap(({ servers }) => servers));
+  const learned = hostsOf(statuses.flatMap(({ servers = [] }) => servers));
   const hosts = new Map([...(remembered.get(output) ?? []), ...learned]);
   if (statuses.length > 0) remembered.set(output, hosts);
   return hosts;
-}
-
-/** `text` with hosts, if the command knows them or can get them quickly. */
-export async function withHostsOf(text: string, context: Context): Promise<string> {
-  return mentionedNodes(text).length === 0 ? text : withHostNames(text, await lookUpHosts(context));
 }
 
 /** `text` with the hosts that the command has learned so far. */
@@ -40,15 +35,28 @@ export function withKnownHosts(text: string, context: Pick<Context, "output">): 
   return withHostNames(text, rememberHosts([], context));
 }
 
-/** `error` with hosts in its message and in the prose of its hint. */
-export async function withNamedHosts(error: ProaError, context: Context): Promise<ProaError> {
-  // After a denial, a further request would only be denied and audited too.
-  if (error.code === "UNAUTHORIZED" && !remembered.has(context.output)) return error;
-  const message = await withHostsOf(error.message, context);
-  const hint = [];
-  for (const part of error.hintParts) hint.push(typeof part === "string" ? await withHostsOf(part, context) : part);
-  const isUnchanged = message === error.message && hint.every((part, at) => part === error.hintParts[at]);
-  return isUnchanged ? error : error.with({ message, ...(hint.length > 0 && { hint }) });
+/**
+ * `error` with hosts in its problem and in the prose of its hint. The name of a key or a lock may look like a node, so only
+ * errors about the state of the cluster change, and not the part that says what has failed.
+ */
+export async function withNamedHosts(error: ProaError, typed: readonly string[], context: Context): Promise<ProaError> {
+  const { action, problem, hintParts } = error;
+  const mentionsNodes = (text: HintPart): boolean => typeof text === "string" && mentionedNodes(text).length > 0;
+  if (!concernsNodes(error) || typed.some(mentionsNodes) || ![problem, ...hintParts].some(mentionsNodes)) return error;
+  const hosts = await lookUpHosts(context);
+  if (hosts.size === 0) return error;
+  const named = withHostNames(problem, hosts);
+  return error.with({
+    message: action === undefined ? named : { action, problem: named },
+    ...(hintParts.length > 0 && {
+      hint: hintParts.map((part) => (typeof part === "string" ? withHostNames(part, hosts) : part)),
+    }),
+  });
+}
+
+function concernsNodes({ code, exit }: ProaError): boolean {
+  const others: readonly ErrorCode[] = ["OUTCOME_UNKNOWN", "CHECK_FAILED", "TIME_UNKNOWN", "DATA_CORRUPT"];
+  return exit === exitOfCode.UNREACHABLE || others.includes(code);
 }
 
 /** Asks at most once, and only a cluster that has responded to this command: the ids of any other mean other hosts. */
@@ -59,5 +67,5 @@ export async function lookUpHosts(context: Context): Promise<NodeHosts> {
   const inCluster = { ...context, globals: { ...context.globals, space: null } };
   const client = clientOf(inCluster, { deadline: performance.now() + statusTimeoutMs });
   const status = await client.call("GET /api/status", {}, "get the status").catch(nullIfFailed);
-  return rememberHosts([status ?? { servers: [] }], context);
+  return rememberHosts([status ?? {}], context);
 }

@@ -38,11 +38,14 @@ export interface Mention {
   /** As written, with the space or parenthesis that follows it. */
   readonly noun: string;
   readonly ids: readonly number[];
-  /** The rest of the sentence. */
+  /** The start of the text that follows. */
   readonly after: string;
 }
 
-const quotation = String.raw`"(?:[^"\\]|\\.)*"`;
+/** A quotation that is not closed extends to the end, so that the text is read only once. */
+const quotation = String.raw`"(?:[^"\\]|\\[^]?)*"?`;
+/** Room for a few words and an address with the longest host name. */
+const lookAheadMax = 400;
 const oneNode = String.raw`([Nn]ode |[Ll]eader )(\d+)`;
 const severalNodes = String.raw`([Nn]odes \(?|voters |learners )(\d+(?:(?:, \d+)* and \d+)?)`;
 /** The context excludes flags, paths and addresses, such as `--node 2` and `node 10.0.0.1`. */
@@ -61,7 +64,7 @@ export function replaceMentions(text: string, replace: (mention: Mention) => str
     const ids = (id ?? list)?.match(/\d+/g)?.map(Number) ?? [];
     result += text.slice(end, index);
     end = index + whole.length;
-    result += replace({ noun, ids, after: text.slice(end) }) ?? whole;
+    result += replace({ noun, ids, after: text.slice(end, end + lookAheadMax) }) ?? whole;
   }
   return result + text.slice(end);
 }
@@ -96,9 +99,11 @@ export function withHostNames(text: string, hosts: NodeHosts): string {
 /** Whether the clause that begins with `rest` continues with the host, or has an address on that host. */
 function namesHost(rest: string, host: string): boolean {
   const [clause = ""] = rest.split(/[;\n]/, 1);
-  const [first, second] = clause.split(/[\s(),]+/).filter((word) => word !== "");
-  const addresses = clause.match(/[^\s(),/]+:\d+/g) ?? [];
-  return (
-    first === host || (first === "on" && second === host) || addresses.some((one) => parseHost(one)?.name === host)
-  );
+  const words = clause.split(/[\s(),/]+/).filter((word) => word !== "");
+  const [first, second] = words;
+  const isAddressOnHost = (word: string): boolean => {
+    const address = parseHost(word.replace(/[.:]$/, ""));
+    return address?.name === host && address.port !== null;
+  };
+  return first === host || (first === "on" && second === host) || words.some(isAddressOnHost);
 }

@@ -33,6 +33,8 @@ test.each([
   "node 1 (host-a) has 3 MiB free",
   "the disk of node 1 on host-a is slow",
   "node 1 does not respond at host-a:5001",
+  "node 1 does not respond at host-a:5001: connection refused",
+  'Cannot read the "key of node 1',
   "node 3 does not respond at [2001:db8::3]:5001 (connection refused)",
   'Cannot read "the key of node 1"',
   "run proa leader show --check --node 1",

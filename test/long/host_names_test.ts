@@ -26,7 +26,8 @@ hostsTest(
     );
 
     const check = "proa leader show --check --node 2";
-    await a.fails(check, 7, "Cannot confirm that node 2 (host-b) leads: node 1 (host-a) leads");
+    await a.fails(check, 7, "Cannot confirm that node 2 leads: node 1 (host-a) leads");
+    await a.fails("proa get 'rack node 2 ip'", 5, "Cannot get rack node 2 ip: ");
     await a.fails(`${check} --json`, 7, "Cannot confirm that node 2 leads: node 1 leads");
     expect(await atTerminal("proa node status -e host-b")).toContain("node 1 (host-a) leads");
 
