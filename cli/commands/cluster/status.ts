@@ -40,9 +40,11 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
   }
 }
 
+/** The problems go to stdout, where scripts may compare them. The table above them has the hosts too. */
 function withNamedNodes(view: ClusterView, hosts: NodeHosts): ClusterView {
   const named = (sentence: string): string => withHostNames(sentence, hosts);
-  return { ...view, problems: view.problems.map(named), notes: view.notes?.map(named) ?? [] };
+  const problems = stdoutIsTerminal() ? view.problems.map(named) : view.problems;
+  return { ...view, problems, notes: view.notes?.map(named) ?? [] };
 }
 
 /** On stderr, because scripts take each further line of stdout for a node. */
