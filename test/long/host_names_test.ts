@@ -1,5 +1,7 @@
 /** Messages name hosts on a secure cluster whose nodes have host names. */
 import { expect } from "bun:test";
+import { copyFileSync } from "node:fs";
+import { join } from "node:path";
 import { until } from "../helpers/until.ts";
 import { hostsTest } from "./host_network.ts";
 
@@ -52,5 +54,14 @@ hostsTest(
     await until("a backup is written", async () => (await a.ok("proa backup status")).includes("by node"));
     expect(await a.ok("proa backup status")).toMatch(/, by node 1$/m);
     expect(await atTerminal("proa backup status")).toContain(", by node 1 (host-a)");
+
+    // Node 1 of a restored cluster is on another host than the backups of the old cluster.
+    await a.ok("proa backup save saved.snapshot");
+    await b.kill();
+    await b.ok("rm -r .local .config");
+    copyFileSync(join(a.home, "saved.snapshot"), join(b.home, "saved.snapshot"));
+    await b.ok("proa backup restore saved.snapshot");
+    await b.start("proa node start --existing --init --advertise host-b", "PROA_JOIN_TOKEN=");
+    expect(await b.ok("script -qec 'proa backup status' /dev/null")).toMatch(/, by node 1\r$/m);
   },
 );

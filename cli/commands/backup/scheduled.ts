@@ -7,7 +7,7 @@ import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/admin.ts";
 import type { BackupAccess } from "../../../src/recovery/backup_location.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { listBackups } from "../../../src/service/backup/listing.ts";
+import { listBackups, parseBackupName, shortClusterId } from "../../../src/service/backup/listing.ts";
 import { readText } from "../../input/text_file.ts";
 import type { RequestOf } from "../index.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
@@ -15,6 +15,8 @@ import { sizeText } from "../../../src/lib/size.ts";
 import { lookUpHosts } from "../../client/node_hosts.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { noHosts, withHostNames } from "../../../src/lib/node_hosts.ts";
+import { clusterChoiceOf } from "../../client/client.ts";
+import type { Json } from "../../../src/api/types.ts";
 
 export async function showStatus(_request: unknown, context: Context): Promise<void> {
   const status = await adminOf(context).backupStatus();
@@ -26,7 +28,7 @@ export async function showStatus(_request: unknown, context: Context): Promise<v
     run?.[step] === true ? [step] : run?.[step] === false ? [`not ${step}`] : [],
   );
   // A backup to a directory is on the host of the node that has written it. Scripts get the id alone.
-  const hosts = stdoutIsTerminal() ? await lookUpHosts(context) : noHosts;
+  const hosts = stdoutIsTerminal() && isFromThisCluster(status, context) ? await lookUpHosts(context) : noHosts;
   const rows = {
     state,
     to,
@@ -43,6 +45,14 @@ export async function showStatus(_request: unknown, context: Context): Promise<v
   const purpose = state === "paused" ? "to resume backups, preferably at a new address: " : "to start backups: ";
   if (state === "off" || state === "paused")
     noteCommand([purpose, proa`cluster set ${`backup_to=${to ?? "ADDRESS"}`}`], context);
+}
+
+/** A restored cluster inherits the record of the last run, whose node ids were those of the old cluster. */
+function isFromThisCluster({ state, last }: Json<"backupStatus">, context: Context): boolean {
+  const id = clusterChoiceOf(context).identity?.cluster_id;
+  if (id === undefined || state === "paused") return false;
+  const isOwnName = (part: string): boolean => parseBackupName(part)?.cluster === shortClusterId(id);
+  return last === null || last.address.split(/[/\\?]/).some(isOwnName);
 }
 
 export async function listAt({ address }: RequestOf<"backup ls">, context: Context): Promise<void> {
