@@ -45,7 +45,7 @@ test(
     expect(await a.ok("proa config print --existing --data other/moved")).toContain("no_ui = true");
     expect(await a.ok("proa config print --reset-settings --data other/moved")).not.toContain("no_ui = true");
     await a.start("proa node start --existing --reset-settings --data other/moved");
-    expect(a.log).toContain("dropping settings of the last start settings=--no-ui");
+    expect(a.log).toContain("info  dropping settings of the last start settings=--no-ui\n");
     await a.fails(
       "proa node start --reset-settings --data empty --exit-with-parent < /dev/null",
       2,

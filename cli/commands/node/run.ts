@@ -45,6 +45,7 @@ type ResolvedValues = NodeValues & { readonly memoryLimit: number; readonly isMe
 export interface FlagOnlyOptions extends ManagedFlags {
   readonly allowFaults: string | undefined;
   readonly exitWithParent: boolean;
+  readonly resetSettings?: boolean;
   readonly etcd?: EtcdProcess;
 }
 
@@ -106,7 +107,7 @@ export async function runNode(
   if (flags.usesPipes && Object.keys(runtime.nodeEnvironment).some((name) => env[name] === undefined))
     logger.log("info", "the engine runs with its default settings, because a setting comes from a pipe");
 
-  logRemembered(configuration, values.logLevel, logger);
+  logRemembered(flags, values.logLevel, logger);
   if (etcd === undefined && values.etcdPort === undefined && isEtcdMemberDirectory(data))
     logger.log("warn", "this member of proa etcd starts without its etcd port", {
       hint: `restart it with its usual flags: ${restartCommand(data)}`,
@@ -196,7 +197,12 @@ function recordNeeds(
   });
 }
 
-function logRemembered({ inherited, dropped, missingConfig }: Configuration, minLevel: LogLevel, logger: Logger): void {
+function logRemembered(
+  { configuration, resetSettings }: FlagOnlyOptions & { readonly configuration: Configuration },
+  minLevel: LogLevel,
+  logger: Logger,
+): void {
+  const { inherited, dropped, missingConfig } = configuration;
   // A remembered setting may open a port, so no log level hides it.
   const atLeast = (level: LogLevel): LogLevel => (priority[minLevel] < priority[level] ? minLevel : level);
   if (inherited !== "") logger.log(atLeast("info"), "using settings of the last start", { settings: inherited });
@@ -206,8 +212,10 @@ function logRemembered({ inherited, dropped, missingConfig }: Configuration, min
       hint: "restore the file and restart the node, or name another file with --config",
     });
   if (dropped === "") return;
+  const message = "dropping settings of the last start";
+  if (resetSettings === true) return logger.log(atLeast("info"), message, { settings: dropped });
   const hint = "to keep them, restart the node with --existing and these flags";
-  logger.log(atLeast("warn"), "dropping settings of the last start", { settings: dropped, hint });
+  logger.log(atLeast("warn"), message, { settings: dropped, hint });
 }
 
 /** The start and the catching up come first, and a node that runs only briefly needs no warm-up. Milliseconds. */
