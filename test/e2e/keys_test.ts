@@ -72,6 +72,11 @@ test("a missing slash or --prefix is reported and changes nothing", () =>
     expect(await proa("proa kv revert app/ --rev 1")).toMatch(
       /hint: add --prefix: proa .*kv revert --prefix app\/ --rev 1 --space default --cluster-id \S+\nexit 5$/,
     );
+    // Before the first write, the hint must not replace the rejected time by a revision that deletes the keys.
+    expect(await proa("proa kv revert app/ --at 10m")).toMatch(
+      /hint: add --prefix: .*kv revert --prefix app\/ --at 10m /,
+    );
+    expect(await proa("proa kv revert app/")).toMatch(/their undo: .*kv history --prefix app\//);
     expect(await client.revision()).toBe(revision);
     expect(await proa("proa kv revert app/ --rev 1 --prefix")).toContain("deleted 1");
   }));

@@ -237,14 +237,14 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
   const until = newer ?? (await client.revision());
   if (key !== null && (await isPrefixOnly(client, key, [older ?? until, until]))) {
     const prefix = { prefix: request.key, keyEncoding: request.keyEncoding };
-    const span = ["--rev", older, ...(newer === undefined ? [] : ["--until", newer])];
-    const command =
+    // A revert to a time before the first write is rejected, but the same revert by its revision deletes the keys.
+    const start = request.at !== undefined && older === emptyRevision ? ["--at", request.at.text] : ["--rev", older];
+    const span = [...start, ...(newer === undefined ? [] : ["--until", newer])];
+    const hint =
       older === undefined
-        ? kvCommand("diff", prefix, ["--at", "10m"])
-        : kvCommand(request.dryRun === true ? "diff" : subcommand, prefix, span.map(String));
-    throw new ProaError("NOT_FOUND", `${escapeBytes(key)} is a prefix, not a key`, {
-      hint: ["add --prefix: ", command],
-    });
+        ? ["add --prefix, and --at or --rev; to see the revisions and their undo: ", kvCommand("history", prefix, [])]
+        : ["add --prefix: ", kvCommand(request.dryRun === true ? "diff" : subcommand, prefix, span.map(String))];
+    throw new ProaError("NOT_FOUND", `${escapeBytes(key)} is a prefix, not a key`, { hint });
   }
   const from = older ?? (await latestChange(client, range.start, until)) - 1;
   const selection = { start: range.start, ...(range.end !== null && { end: range.end }) };
