@@ -9,6 +9,10 @@ test.each([
     [2, 3],
   ],
   [["0.2.0+a", "0.2.0+a", "0.2.0+b"], [3]],
+  [
+    ["0.6.0+a", "0.6.0", "0.6.0"],
+    [2, 3],
+  ],
 ])("with versions %j, the doctor reports nodes %j", (versions, outdated) => {
   const reports = versions.map((version, at) => ({ node_id: at + 1, version, transport: { kind: "tcp" } }));
   const findings = agreementFindings({ reports, machines: new Map() } as unknown as Examination);

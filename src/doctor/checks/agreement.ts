@@ -48,7 +48,8 @@ const sharedSettings: readonly SharedSetting[] = [
     check: "versions",
     severity: "warning",
     read: ({ version }) => version,
-    order: (a, b) => releaseOf(b).localeCompare(releaseOf(a), "en", { numeric: true }),
+    order: (a, b) =>
+      releaseOf(b).localeCompare(releaseOf(a), "en", { numeric: true }) || Number(hasCommit(b)) - Number(hasCommit(a)),
     pluralName: "versions",
     consequence: "an upgrade is not finished",
     fix: (examination, { id }) => restartWith(examination, id, { before: "INSTALL_THE_NEWER_BUILD" }),
@@ -70,6 +71,11 @@ const sharedSettings: readonly SharedSetting[] = [
 /** A version without its commit, which has no order. */
 function releaseOf(version: string): string {
   return version.replace(/\+.*/, "");
+}
+
+/** A build from a commit is newer than the release with the same number, because the number changes only at a release. */
+function hasCommit(version: string): boolean {
+  return version.includes("+");
 }
 
 export function agreementFindings(examination: Examination): readonly Finding[] {
