@@ -37,6 +37,15 @@ test("an outage lasts across elections until the node starts", () => {
   expect(lanes([...failover, ...later], { leader: 3, term: 3, silent: [] })[0]).toBe("1 down 5000..12000");
 });
 
+test("a leader that was frozen does not begin an outage of its peers when it resumes", () => {
+  const later: readonly Row[] = [
+    [25_000, 1, 1, "peer-lost", { peer: 2, silent_ms: 20_000 }],
+    [25_100, 1, 2, "leader-followed", { leader: 2 }],
+    [31_000, 3, 2, "election-timeout", { leader: 2, silent_ms: 1000 }],
+  ];
+  expect(lanes([...failover, ...later], { leader: null, term: 2, silent: [2] })).toContain("2 down 30000..Infinity");
+});
+
 test("the timeout of a follower is an outage of the leader only if the leader does not respond", () => {
   expect(lanes(crash, { leader: 1, term: 1, silent: [2] })).toEqual(["1 leads 1000..Infinity"]);
   expect(lanes(crash, { leader: null, term: 1, silent: [1, 3] })).toEqual([

@@ -66,7 +66,8 @@ export function spansOf(events: readonly HistoryEvent[], present: Present): read
     } else if (kind === "stepped-down" && facts["role"] === "leader") stepDowns.set(Number(facts["for_term"]), at);
     else if (kind === "election-timeout" && other !== node) lastHeard.set(other, silentSince);
     else if (kind === "peer-back") end(other, at);
-    else if (kind === "peer-lost") {
+    // A deposed leader that was frozen reports its own absence as the silence of its peers.
+    else if (kind === "peer-lost" && term >= (newest?.term ?? 0)) {
       const wasNeverHeard = silentSince <= (newest?.from ?? 0) + electionMarginMs;
       begin(other, wasNeverHeard ? (lastHeard.get(other) ?? silentSince) : silentSince);
     } else if (kind === "started") {
