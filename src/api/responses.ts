@@ -438,6 +438,7 @@ export const nodes = z.object({
       service: text,
       status: status.nullable().describe("that node's response to GET /api/status; null if it is unreachable"),
       reason: text.nullable().describe("why there is no status"),
+      cause: z.enum(attemptCauses).optional().describe("set if the node did not respond, such as timeout"),
       age_ms: number.describe("the age of the status"),
     }),
   ),

@@ -8,7 +8,7 @@ import { summaryText } from "../../src/doctor/summary.ts";
 import { surveyOf, viewOf } from "../../src/ui/page/cluster_view.ts";
 import { leader, peer, sample, status } from "../ui/samples.ts";
 import { examinationOf } from "./reports.ts";
-import { proa } from "../../src/lib/errors.ts";
+import { hintText, proa } from "../../src/lib/errors.ts";
 
 const members = { voters: [1, 2, 3], outgoing: [], learners: [], retired: [] };
 const follower = (id: number, more = {}) => status(id, { members, ...more });
@@ -91,4 +91,12 @@ test.each([
   expect(diagnose(examination).filter(({ check }) => check === "quorum")).toMatchObject([
     { severity, message: expect.stringContaining("was recovered from this cluster"), command: proa`node stop` },
   ]);
+});
+
+test.each([
+  ["timeout", "ps -C proa"],
+  ["connection_refused", "proa node start --existing"],
+])("for a node whose status fails with %s, the dashboard suggests %s", (cause, command) => {
+  const nodes = sample(states["a node is down"][1]).nodes.map((node) => ({ ...node, cause }));
+  expect(hintText(diagnose(examinationOf(surveyOf(nodes)))[0].command)).toStartWith(command);
 });

@@ -152,6 +152,19 @@ test("GET /v1/nodes does not repeat the status that a frozen node gave long ago"
     cluster.resume(follower.id);
   }));
 
+test("GET /v1/nodes reports a timeout for a frozen node, and no cause once the node responds", () =>
+  inVirtualTime({ heartbeatMs: 300 }, async ({ cluster, world, leader, follower }) => {
+    const poll = async () =>
+      (await send(leader.url, "GET /v1/nodes")).answer.nodes.find(({ id }) => id === follower.id);
+    cluster.pause(follower.id);
+    expect((await poll()).cause).toBe("timeout"); // the request is still in flight
+    await world.sleep(11_000);
+    expect((await poll()).cause).toBe("timeout");
+    cluster.resume(follower.id);
+    await world.sleep(1000);
+    expect(await poll()).not.toHaveProperty("cause");
+  }));
+
 test("a node that joins the cluster receives replicas of the spaces", () =>
   inVirtualTime({ joiners: 1 }, async ({ cluster }) => {
     const id = await create(cluster.at(1), { name: "a" });

@@ -30,6 +30,7 @@ type NodeReply = Json<"nodes">["nodes"][number];
 interface PeerState {
   status: NodeReply["status"];
   reason: string | null;
+  cause?: NodeReply["cause"];
   /** When the last request succeeded or failed; null before the first result. */
   at: Millis | null;
   /** The in-flight request. */
@@ -72,13 +73,13 @@ export class NodeSurveys {
       const status = spaceStatus({ ...this.dependencies, group: space.id });
       return { id, service, status, reason: null, age_ms: 0 };
     }
-    const { status, reason, at } = this.peerStateOf(server, space);
-    if (at === null) return { id, service, status: null, reason: "timed out", age_ms: 0 };
+    const { status, reason, cause, at } = this.peerStateOf(server, space);
+    if (at === null) return { id, service, status: null, reason: "timed out", cause: "timeout", age_ms: 0 };
     const age_ms = Math.round(clock.now() - at);
     // The survey runs in the name of this node, whose policy may still admit a client that the other node would reject.
     if ((status?.policy_revision ?? 0) > access.rules.revision)
       return { id, service, status: null, reason: `node ${node.id} has an older access policy`, age_ms };
-    return { id, service, status, reason, age_ms };
+    return { id, service, status, reason, ...(cause !== undefined && { cause }), age_ms };
   }
 
   private peerStateOf({ id, service }: Server, space: NamedSpace): PeerState {
@@ -112,8 +113,11 @@ export class NodeSurveys {
   private async fetchStatus(server: Server, space: NamedSpace, peer: PeerState): Promise<void> {
     const startedAt = this.dependencies.clock.now();
     const options = { timeoutMs: peer.timeoutMs, space: space.name, ignoresFaults: true };
-    const { value, failure } = await this.dependencies.router.http.statusOf(server, options);
-    [peer.status, peer.reason] = [value as NodeReply["status"], failure];
+    const result = await this.dependencies.router.http.statusOf(server, options);
+    const { value } = result;
+    peer.status = value as NodeReply["status"];
+    peer.reason = result.failure;
+    peer.cause = result.failure === null ? undefined : result.cause;
     peer.at = this.dependencies.clock.now();
     const adaptedMs = Math.max(timeoutMsMin, Math.ceil(4 * (peer.at - startedAt)));
     peer.timeoutMs = value === null ? timeoutMsMax : Math.min(adaptedMs, timeoutMsMax);

@@ -3,7 +3,7 @@ import type { PeerLinks } from "./peer_links.ts";
 import type { Security } from "../../client/security.ts";
 import type { Caller } from "../access/caller.ts";
 import type { Server } from "../../raft/mod.ts";
-import type { ProaError } from "../../lib/errors.ts";
+import type { AttemptCause, ProaError } from "../../lib/errors.ts";
 import { type NodeReport, isNodeReport } from "../../api/node_status.ts";
 import type { RouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody } from "../../api/types.ts";
@@ -36,10 +36,10 @@ export interface PeerCallOptions {
   readonly ignoresFaults?: boolean;
 }
 
-/** Without a value, `failure` describes the cause, and `error` is the peer's own error if it sent one. */
+/** Without a value, `failure` says why. `error` is the peer's own error if it sent one, and `cause` is set if it did not respond. */
 export type PeerResult<T> =
   | { readonly value: T; readonly failure: null; readonly error: null }
-  | { readonly value: null; readonly failure: string; readonly error: ProaError | null };
+  | { readonly value: null; readonly failure: string; readonly error: ProaError | null; readonly cause?: AttemptCause };
 
 const otherProgram = "another program listens there";
 
@@ -76,8 +76,9 @@ export class PeerApi {
         failure: error?.code === "NO_SPACE" ? "it does not know the space yet" : (error?.message ?? otherProgram),
         error,
       };
-    } catch (cause) {
-      return { value: null, failure: classifyFetchFailure(cause).reason, error: null };
+    } catch (thrown) {
+      const { reason, cause } = classifyFetchFailure(thrown);
+      return { value: null, failure: reason, error: null, cause };
     } finally {
       cancel();
     }

@@ -65,8 +65,8 @@ export function surveyOf(nodes: readonly NodeReply[], demo?: Sample["demo"]): mo
     demo?.nodes.some((node) => node.id === id && node.state === "paused") === true;
   return {
     reports: nodes.flatMap(({ status }) => status ?? []),
-    silent: nodes.flatMap(({ id, service: endpoint, status, reason }) =>
-      status === null ? [{ endpoint, reason: reason ?? "timed out", isDown: !isPaused(id) }] : [],
+    silent: nodes.flatMap(({ id, service: endpoint, status, reason, cause }) =>
+      status === null ? [{ endpoint, cause, reason: reason ?? "timed out", isDown: !isPaused(id) }] : [],
     ),
   };
 }
