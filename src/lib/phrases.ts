@@ -9,3 +9,8 @@ export function listText(items: readonly (number | string)[]): string {
 export function nodesText(ids: readonly number[]): string {
   return `${ids.length === 1 ? "node" : "nodes"} ${listText(ids)}`;
 }
+
+/** `node 2 is`, `nodes 1 and 3 are`. */
+export function nodesWith(ids: readonly number[], singularVerb: string, pluralVerb: string): string {
+  return `${nodesText(ids)} ${ids.length === 1 ? singularVerb : pluralVerb}`;
+}

@@ -22,6 +22,7 @@ import { operation, requireLeader } from "../operation.ts";
 import { type MemberStatus, statusOfMembers } from "./member_statuses.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { annotationLevelError } from "../../client/call_errors.ts";
+import { listText, nodesText } from "../../lib/phrases.ts";
 
 const action = "set the feature level";
 
@@ -87,7 +88,7 @@ async function rejectOldMembers(call: Call, level: number): Promise<void> {
   const reason =
     old.length > 0
       ? `${namesOf(old)} an older build, which could not read the log from then on`
-      : `${isSingular ? "node" : "nodes"} ${outdated.map(({ id }) => id).join(", ")} ${isSingular ? "does" : "do"} not respond, and may run an older build`;
+      : `${nodesText(outdated.map(({ id }) => id))} ${isSingular ? "does" : "do"} not respond, and may run an older build`;
   const first = old.length > 0 ? "upgrade all members" : "start all members";
   throw new ProaError("UPGRADE_NEEDED", `Cannot continue: ${reason}`, {
     hint: [`${first} first, or remove those that are gone: `, proa`cluster status`],
@@ -96,6 +97,6 @@ async function rejectOldMembers(call: Call, level: number): Promise<void> {
 }
 
 function namesOf(old: readonly MemberStatus[]): string {
-  const names = old.map(({ id, status }) => `${id} (${String(status?.version)})`).join(", ");
-  return old.length === 1 ? `node ${names} runs` : `nodes ${names} run`;
+  const names = listText(old.map(({ id, status }) => `node ${id} (${String(status?.version)})`));
+  return `${names} ${old.length === 1 ? "runs" : "run"}`;
 }

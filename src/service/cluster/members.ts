@@ -18,6 +18,7 @@ import { unverifiedText } from "../../api/scrub_text.ts";
 import { verifyRemaining } from "./file_tasks.ts";
 import { pause, within } from "../../lib/sleep.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
+import { nodesWith } from "../../lib/phrases.ts";
 
 export interface MemberChange {
   readonly request: MembershipRequest;
@@ -91,7 +92,7 @@ async function removeDemoted(call: Call, leaving: readonly NodeId[]): Promise<vo
   const { node, clock, router } = call.context;
   const commands = leaving.flatMap((id) => ["; ", proa`cluster remove ${id} --timeout 1m`]).slice(1);
   const hint = [
-    `node ${leaving.join(", ")} is a learner now and may hold needed data: keep it running, and finish with: `,
+    `${nodesWith(leaving, "is a learner", "are learners")} now and may hold needed data: keep ${leaving.length === 1 ? "it" : "them"} running, and finish with: `,
     ...commands,
   ];
   const deadline = clock.now() + nodeTimeoutMs(remainingMs(call));

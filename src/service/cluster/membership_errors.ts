@@ -2,6 +2,7 @@
 import { type Hint, proa, ProaError } from "../../lib/errors.ts";
 import type { GuardedOutcome, MembershipOutcome, NodeService } from "../../store/groups/mod.ts";
 import { type NodeAddresses, rejectionError } from "../errors.ts";
+import { nodesWith } from "../../lib/phrases.ts";
 
 /** The error for a change that failed or has an unknown outcome. */
 export function membershipError(
@@ -37,11 +38,11 @@ export function blockedError(
   if (pinned !== undefined) {
     const ids = leaving.filter((id) => spaces.named(pinned)?.voters?.includes(id));
     const hint = ["move it first: ", proa`space set ${pinned} --voters IDS`, ", or --voters all"];
-    return reject(`node ${ids.join(", ")} is a voter of ${spacesNamed(names("pinned"))}`, hint, true);
+    return reject(`${nodesWith(ids, "is a voter", "are voters")} of ${spacesNamed(names("pinned"))}`, hint, true);
   }
   if (names("unconfirmed").length > 0) {
     return reject(
-      `no leader of ${spacesNamed(names("unconfirmed"))} has confirmed that node ${leaving.join(", ")} is not needed`,
+      `no leader of ${spacesNamed(names("unconfirmed"))} has confirmed that ${nodesWith(leaving, "is", "are")} not needed`,
       [
         "start the nodes that are down; if a space has lost its majority permanently, save it with ",
         proa`backup save --space NAME --consistency stale`,
@@ -50,7 +51,7 @@ export function blockedError(
       ],
     );
   }
-  return reject(`node ${leaving.join(", ")} still votes in ${spacesNamed(names("moving"))}`, [
+  return reject(`${nodesWith(leaving, "still votes", "still vote")} in ${spacesNamed(names("moving"))}`, [
     "the new voters must be up and catch up: see ",
     proa`space ls`,
     ", and repeat with a longer --timeout",
