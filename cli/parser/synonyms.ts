@@ -76,7 +76,7 @@ const adviceOfLoneWord: ReadonlyMap<string, string> = new Map([
   ],
   [
     "rollback",
-    "to undo the last ten minutes: proa kv revert --prefix PREFIX --at 10m; for the undo of each revision: proa kv history --prefix PREFIX",
+    "to list the revisions with their undo: proa kv history --prefix PREFIX; to return to one: proa kv revert --prefix PREFIX --rev REVISION",
   ],
 ]);
 

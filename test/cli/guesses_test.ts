@@ -13,7 +13,7 @@ for (const [line, advice] of [
   ["cluster demote 4", "no command turns a voter into a learner"],
   ["plan", "proa kv apply FILE --prefix PREFIX --dry-run"],
   ["deploy", "proa kv apply FILE --prefix PREFIX;"],
-  ["rollback", "proa kv revert --prefix PREFIX --at 10m"],
+  ["rollback", "proa kv revert --prefix PREFIX --rev REVISION"],
   ["help plan", "proa kv apply FILE --prefix PREFIX --dry-run"],
   ["plan app.yaml --prefix app/", "is: proa kv apply app.yaml --prefix app/ --dry-run"],
   ["kv plan -f app.yaml --prefix app/", "is: proa kv apply -f app.yaml --prefix app/ --dry-run"],
