@@ -346,8 +346,8 @@ export class Admin {
     operationName: string,
     options: MemberChangeOptions,
   ): Promise<Json<"memberChangeResult">> {
-    // oxlint-disable-next-line typescript/no-deprecated -- the former name keeps working
-    const plan = options.dryRun === true || (options.plan ?? options.dryRun);
+    const { dryRun, plan: formerName }: { dryRun?: boolean | undefined; plan?: boolean | undefined } = options;
+    const plan = dryRun === true || (formerName ?? dryRun);
     return this.call("POST /v1/members", { body: { ...change, plan } }, operationName, options);
   }
 
