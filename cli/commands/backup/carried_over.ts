@@ -36,7 +36,7 @@ export function noteCarriedOver(store: Store, clusterId: string, output: Context
   const ca = trustedCa(store);
   if (ca !== null && output.mode === "table")
     err(
-      `proa: warning: the new cluster trusts only the CA ${ca.name} (${ca.fingerprint.slice(0, 16)}…), the newest in this data. ` +
+      `proa: warning: the new cluster trusts only the CA ${ca.name} (${ca.fingerprint.slice(0, 16)}…), the newest in this data, so clients with an earlier CA need a new context. ` +
         `If a later rotation has ended that CA, its certificates work again: once the cluster runs, replace the CA with ${rotationLine(clusterId)}\n`,
     );
 }
