@@ -39,7 +39,12 @@ export interface PeerCallOptions {
 /** Without a value, `failure` says why. `error` is the peer's own error if it sent one, and `cause` is set if it did not respond. */
 export type PeerResult<T> =
   | { readonly value: T; readonly failure: null; readonly error: null }
-  | { readonly value: null; readonly failure: string; readonly error: ProaError | null; readonly cause?: AttemptCause };
+  | {
+      readonly value: null;
+      readonly failure: string;
+      readonly error: ProaError | null;
+      readonly cause?: AttemptCause | undefined;
+    };
 
 const otherProgram = "another program listens there";
 
