@@ -402,6 +402,7 @@ async function askThree(api: DescribedApi, { cluster, leader, follower, other: t
   await cluster.setHandlers(third.id, null);
   await post("/v1/level", { level: 1 }, 409);
   await post("/v1/erase", {}, 409);
+  await api.ask(follower.url, "GET /v1/nodes");
   await cluster.setHandlers(third.id, handlers);
   await askWhileBehind(api, await cluster.join(4));
   await cluster.isolate(4);
