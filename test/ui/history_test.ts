@@ -46,6 +46,31 @@ test("a leader that was frozen does not begin an outage of its peers when it res
   expect(lanes([...failover, ...later], { leader: null, term: 2, silent: [2] })).toContain("2 down 30000..Infinity");
 });
 
+/** Node 1 is cut off and returns. It is then cut off again, so only its own events are known. */
+const firstCut: readonly Row[] = [
+  [1000, 1, 1, "elected"],
+  [6000, 1, 1, "peer-lost", { peer: 2, silent_ms: 1000 }],
+  [6000, 1, 1, "peer-lost", { peer: 3, silent_ms: 1000 }],
+  [6500, 1, 1, "stepped-down", { role: "leader", for_term: 1 }],
+  [20_000, 1, 2, "leader-followed", { leader: 2 }],
+];
+
+test.each([
+  ["follower", [[51_000, 1, 2, "election-timeout", { leader: 2, silent_ms: 1000 }]], ["2 down 50000..Infinity"]],
+  [
+    "leader",
+    [
+      [30_000, 1, 3, "elected"],
+      [51_000, 1, 3, "peer-lost", { peer: 2, silent_ms: 1000 }],
+      [51_000, 1, 3, "peer-lost", { peer: 3, silent_ms: 1000 }],
+    ],
+    ["2 down 50000..Infinity", "3 down 50000..Infinity"],
+  ],
+])("a %s that is cut off again does not date the silence from its first outage", (_, rows, open) => {
+  const all = lanes([...firstCut, ...rows], { leader: null, term: 3, silent: [2, 3] });
+  expect(all.filter((lane) => /down.*Infinity/.test(lane))).toEqual(open);
+});
+
 test("the timeout of a follower is an outage of the leader only if the leader does not respond", () => {
   expect(lanes(crash, { leader: 1, term: 1, silent: [2] })).toEqual(["1 leads 1000..Infinity"]);
   expect(lanes(crash, { leader: null, term: 1, silent: [1, 3] })).toEqual([

@@ -42,6 +42,8 @@ export function spansOf(events: readonly HistoryEvent[], present: Present): read
   const stepDowns = new Map<number, number>();
   /** When a follower last heard from each leader that it then suspected. Alone, this proves no outage. */
   const lastHeard = new Map<number, number>();
+  /** The newest term whose leader has reported each node as lost. */
+  const lostInTerm = new Map<number, number>();
   const begin = (node: number, from: number): void => {
     if (openOutages.has(node)) return;
     const outage = { kind: "down", node, term: 0, from, to: Infinity } as const;
@@ -63,12 +65,17 @@ export function spansOf(events: readonly HistoryEvent[], present: Present): read
     if (kind === "elected" || kind === "leader-followed") {
       if (term > (newest?.term ?? 0)) terms.push({ kind: "leads", node: other, term, from: at, to: Infinity });
       end(node, at);
+      end(other, at);
     } else if (kind === "stepped-down" && facts["role"] === "leader") stepDowns.set(Number(facts["for_term"]), at);
     else if (kind === "election-timeout" && other !== node) lastHeard.set(other, silentSince);
     else if (kind === "peer-back") end(other, at);
     // A deposed leader that was frozen reports its own absence as the silence of its peers.
     else if (kind === "peer-lost" && term >= (newest?.term ?? 0)) {
       const wasNeverHeard = silentSince <= (newest?.from ?? 0) + electionMarginMs;
+      // This leader has heard from the peer, so an outage from an earlier term is over.
+      if (!wasNeverHeard && newest !== undefined && (openOutages.get(other)?.from ?? Infinity) < newest.from)
+        end(other, newest.from);
+      lostInTerm.set(other, term);
       begin(other, wasNeverHeard ? (lastHeard.get(other) ?? silentSince) : silentSince);
     } else if (kind === "started") {
       const heardAt = lastHeard.get(node);
@@ -79,8 +86,12 @@ export function spansOf(events: readonly HistoryEvent[], present: Present): read
   for (const [node, heardAt] of lastHeard) if (present.silent.includes(node)) begin(node, heardAt);
   // A node that works, although no event says that it returned, has done so by the last election.
   const lastElection = terms.at(-1)?.from ?? -Infinity;
-  for (const { node, from } of openOutages.values())
-    if (!present.silent.includes(node) && from < lastElection - electionMarginMs) end(node, lastElection);
+  for (const { node, from } of openOutages.values()) {
+    // Without a leader, the events of the other nodes are missing, and a silent node may have returned in between.
+    const isConfirmed = present.leader !== null || lostInTerm.get(node) === terms.at(-1)?.term;
+    const isStillDown = present.silent.includes(node) && isConfirmed;
+    if (!isStillDown && from < lastElection - electionMarginMs) end(node, lastElection);
+  }
   if (terms.length === 0 && present.leader !== null)
     terms.push({ kind: "leads", node: present.leader, term: present.term, from: -Infinity, to: Infinity });
   return [...outages, ...terms.flatMap((span, at) => ended(span, terms[at + 1], stepDowns.get(span.term), outages))];
