@@ -76,6 +76,10 @@ test("a missing slash or --prefix is reported and changes nothing", () =>
     expect(await proa("proa kv revert app/ --at 10m")).toMatch(
       /hint: add --prefix: .*kv revert --prefix app\/ --at 10m /,
     );
+    for (const keys of ["app/ --rev 1", "--prefix app/ --at 10m"])
+      expect(await proa(`proa kv revert ${keys} --atomic -m why --as-deployment`)).toContain(
+        "kv revert --prefix app/ --rev 1 --message why --as-deployment --atomic ",
+      );
     expect(await proa("proa kv revert app/")).toMatch(/their undo: .*kv history --prefix app\//);
     expect(await client.revision()).toBe(revision);
     expect(await proa("proa kv revert app/ --rev 1 --prefix")).toContain("deleted 1");

@@ -34,8 +34,9 @@ import { type HintPart, ProaError, type SuggestedCommand, nullIfFailed, proa } f
 import { successor } from "../../../src/lib/key_order.ts";
 import { requireAnnotations } from "../../../src/client/last_write.ts";
 
-/** The options that both commands have. */
-type SpanRequest = Omit<WithPrefix<RequestOf<"kv diff">>, "keysOnly" | "exitCode"> & { readonly dryRun?: boolean };
+/** The options that both commands have, and those that only a revert has. */
+type SpanRequest = Omit<WithPrefix<RequestOf<"kv diff">>, "keysOnly" | "exitCode"> &
+  Partial<Pick<RequestOf<"kv revert">, "dryRun" | "atomic" | "message" | "asDeployment">>;
 
 /** The revision of a space before its first write. */
 const emptyRevision = 1;
@@ -89,8 +90,7 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   }
   const isEverything = selection.start.length === 0 && !("end" in selection) && request.until === undefined;
   if (isEverything && !request.yes) await confirmEveryKey("Revert every key", context);
-  const annotationOptions = [...messageOption(request), ...(request.asDeployment ? ["--as-deployment"] : [])];
-  const spanOptions = ["--rev", span.from, "--until", span.until, ...annotationOptions];
+  const spanOptions = ["--rev", span.from, "--until", span.until, ...writeOptions(request)];
   const before = await client.revision();
   const counts = { restored: 0, deleted: 0, unchanged: 0 };
   const skipped: object[] = [];
@@ -107,7 +107,7 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   if (request.atomic) {
     const result = await revertAtomically(store, changes).catch((error: unknown) => {
       if (!(error instanceof UnknownOutcomeError)) return withSizeHint(error);
-      const repeat = kvCommand("revert", request, [...spanOptions, "--atomic"]);
+      const repeat = kvCommand("revert", request, spanOptions);
       throw error.with({ hint: ["either all keys were reverted or none; it is safe to repeat: ", repeat] });
     });
     if (!result.ok) throw await refusalOf(result.obstacles);
@@ -162,6 +162,15 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   });
 }
 
+/** The options that decide how a revert writes. Every suggested revert repeats them. */
+function writeOptions(request: SpanRequest): readonly string[] {
+  return [
+    ...messageOption(request),
+    ...(request.asDeployment === true ? ["--as-deployment"] : []),
+    ...(request.atomic === true ? ["--atomic"] : []),
+  ];
+}
+
 function withSizeHint(error: unknown): never {
   if (!(error instanceof ProaError) || error.code !== "TOO_LARGE") throw error;
   throw error.with({ hint: "nothing was changed; revert a smaller range, or omit --atomic to use several revisions" });
@@ -195,6 +204,7 @@ async function beforeFirstWriteError(client: Client, time: string, request: Span
   const options = [
     ...["--rev", emptyRevision],
     ...(until === undefined ? [] : ["--until", typeof until === "number" ? until : until.text]),
+    ...writeOptions(request),
     ...(dryRun ? ["--dry-run"] : []),
   ];
   return new ProaError("TIME_UNKNOWN", `Cannot revert to ${time}: ${reason}`, {
@@ -240,10 +250,14 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
     // A revert to a time before the first write is rejected, but the same revert by its revision deletes the keys.
     const start = request.at !== undefined && older === emptyRevision ? ["--at", request.at.text] : ["--rev", older];
     const span = [...start, ...(newer === undefined ? [] : ["--until", newer])];
+    const command =
+      request.dryRun === true
+        ? kvCommand("diff", prefix, span.map(String))
+        : kvCommand(subcommand, prefix, [...span.map(String), ...writeOptions(request)]);
     const hint =
       older === undefined
         ? ["add --prefix, and --at or --rev; to see the revisions and their undo: ", kvCommand("history", prefix, [])]
-        : ["add --prefix: ", kvCommand(request.dryRun === true ? "diff" : subcommand, prefix, span.map(String))];
+        : ["add --prefix: ", command];
     throw new ProaError("NOT_FOUND", `${escapeBytes(key)} is a prefix, not a key`, { hint });
   }
   const from = older ?? (await latestChange(client, range.start, until)) - 1;
