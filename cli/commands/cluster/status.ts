@@ -107,11 +107,12 @@ async function watch(intervalMs: number, context: Context): Promise<never> {
     // Without a response there is no node to which a refused certificate could be attributed.
     const refusals = surveyResult.silent.flatMap(({ rejection }) => rejection?.message ?? []);
     const view = seen.health === "unreachable" ? { ...seen, problems: [...seen.problems, ...refusals] } : seen;
-    const shown = withNamedNodes(view, rememberHosts(surveyResult.reports, context));
-    const text = statusText(shown, context.output, authority?.members.learners);
-    if (context.output.mode !== "table") out(jsonLine(view));
-    else out(redraws ? `${clearScreen}${text}` : `${text}\n`);
-    if (redraws) printNotes(shown, context.output);
+    if (context.output.mode === "table") {
+      const shown = withNamedNodes(view, rememberHosts(surveyResult.reports, context));
+      const text = statusText(shown, context.output, authority?.members.learners);
+      out(redraws ? `${clearScreen}${text}` : `${text}\n`);
+      if (redraws) printNotes(shown, context.output);
+    } else out(jsonLine(view));
     await sleep(Math.max(0, intervalMs - (performance.now() - startedAt)));
   }
 }
