@@ -1,5 +1,5 @@
 /** The notes of a status. They change neither the verdict nor an exit status. */
-import { listText, nodesText } from "../lib/phrases.ts";
+import { listText, nodesWith } from "../lib/phrases.ts";
 import type { NodeReport } from "./node_status.ts";
 
 export type InactiveSetting = NonNullable<NodeReport["inactive_settings"]>[number];
@@ -14,7 +14,7 @@ export function statusNotes(reports: readonly NodeReport[], space: string): read
   const moving = [...new Set(reports.flatMap(({ moving_spaces: names = [] }) => names))].filter(isShown).sort();
   const inactive = inactiveSettingsOf(reports).filter((setting) => isShown(setting.space));
   return [
-    ...(spares.length === 0 ? [] : [`${nodesText(spares)} ${spares.length === 1 ? "is a spare" : "are spares"}`]),
+    ...(spares.length === 0 ? [] : [nodesWith(spares, "is a spare", "are spares")]),
     ...(moving.length === 0 ? [] : [`the voters of ${spacesText(moving)} are still changing; stop no other voter`]),
     ...unmovedSpacesOf(reports, space).map(unmovedText),
     ...byCause(inactive).map(inactiveText),

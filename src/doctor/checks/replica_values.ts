@@ -1,6 +1,6 @@
 /** Reports the values in which the replicas of a space differ. `compare_replicas.ts` finds them. */
 import { displayKey } from "../../lib/key_text.ts";
-import { listText, nodesText } from "../../lib/phrases.ts";
+import { listText, nodesText, nodesWith } from "../../lib/phrases.ts";
 import type { Comparison, Difference } from "../compare_replicas.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
@@ -26,8 +26,7 @@ export function replicaValueFindings(
       const nodes = others.flat();
       const [first = 0] = nodes;
       const data = directoryOf(examination, first);
-      const verb = nodes.length === 1 ? "differs" : "differ";
-      const message = `${nodesText(nodes)} ${verb} from ${nodesText(usual)} in ${where}; check that the majority is right, and run this on the host of node ${first}`;
+      const message = `${nodesWith(nodes, "differs", "differ")} from ${nodesText(usual)} in ${where}; check that the majority is right, and run this on the host of node ${first}`;
       return { ...finding, severity: "critical", nodes, message, command: proa`node repair --data ${data}` };
     }),
   );

@@ -3,7 +3,7 @@ import type { Examination, MachineReport } from "../examination.ts";
 import type { Finding, Fix } from "../finding.ts";
 import { inSequence, restartWith } from "../fixes.ts";
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
-import { nodesText } from "../../lib/phrases.ts";
+import { nodesText, nodesWith } from "../../lib/phrases.ts";
 import { proa } from "../../lib/errors.ts";
 
 /** File systems that lose all data when the machine stops. */
@@ -13,7 +13,7 @@ const networkFileSystems = new Set(["nfs", "cifs", "smb", "smb2", "9p"]);
 
 interface Rule {
   readonly applies: (node: StartedNode, examination: Examination) => boolean;
-  readonly describe: (nodes: string, count: number) => string;
+  readonly describe: (nodes: readonly number[]) => string;
   readonly fix: (examination: Examination, id: number) => Fix;
 }
 
@@ -27,7 +27,7 @@ const rules: readonly Rule[] = [
   {
     applies: ({ id }, { reports }) => reports.some((node) => node.node_id === id && node.accepts_strangers === true),
     describe: (nodes) =>
-      `anyone who can reach the peer port of ${nodes} can read and change all data: it has neither certificates nor a cluster key`,
+      `anyone who can reach the peer port of ${nodesText(nodes)} can read and change all data: it has neither certificates nor a cluster key`,
     fix: () => ({
       command:
         "openssl rand -hex 32 > cluster.key, then restart all nodes with --existing and PROA_CLUSTER_KEY_FILE=cluster.key",
@@ -36,7 +36,7 @@ const rules: readonly Rule[] = [
   {
     applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needs_certificate && hasUsers === false,
     describe: (nodes) =>
-      `anyone who can reach the client port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
+      `anyone who can reach the client port of ${nodesText(nodes)} can read and change all keys: clients need neither a certificate nor a user`,
     fix: () => ({ command: inSequence([proa`user add root`, proa`auth enable`]) }),
   },
   {
@@ -44,32 +44,33 @@ const rules: readonly Rule[] = [
       !isExposed(start.replicate) &&
       view.health !== "healthy" &&
       reports.some(({ servers }) => servers.some((server) => server.id === id && isExposed(server.replicate))),
-    describe: (nodes, count) =>
-      `${nodes} ${count === 1 ? "listens" : "listen"} for peers on a loopback address, which other hosts cannot reach`,
+    describe: (nodes) =>
+      `${nodesWith(nodes, "listens", "listen")} for peers on a loopback address, which other hosts cannot reach`,
     fix: (examination, id) =>
       restartWith(examination, id, { flags: ["--listen", "0.0.0.0", "--listen-client", "0.0.0.0"] }),
   },
   {
     applies: ({ start }) => start.takes_faults && isExposed(start.service),
-    describe: (nodes, count) =>
-      `${nodes} ${count === 1 ? "has" : "have"} fault injection enabled: --allow-faults is for tests`,
+    describe: (nodes) => `${nodesWith(nodes, "has", "have")} fault injection enabled: --allow-faults is for tests`,
     fix: (examination, id) => restartWith(examination, id, { flags: [] }), // a restart does not inherit --allow-faults
   },
   {
     applies: ({ start, machine }) => !start.takes_faults && memoryFileSystems.has(machine.disk?.file_system ?? ""),
     describe: (nodes) =>
-      `the data of ${nodes} is in memory (tmpfs): when the machine stops, acknowledged writes are gone`,
+      `the data of ${nodesText(nodes)} is in memory (tmpfs): when the machine stops, acknowledged writes are gone`,
     fix: (examination, id) => restartWith(examination, id, { moveTo: "NEW_DIRECTORY" }),
   },
   {
     applies: ({ machine }) => networkFileSystems.has(machine.disk?.file_system ?? ""),
-    describe: (nodes) => `the data of ${nodes} is on a network file system, whose locks and syncs cannot be relied on`,
+    describe: (nodes) =>
+      `the data of ${nodesText(nodes)} is on a network file system, whose locks and syncs cannot be relied on`,
     fix: (examination, id) => restartWith(examination, id, { moveTo: "NEW_LOCAL_DIRECTORY" }),
   },
   {
     applies: ({ id, start }, { roundTrips }) =>
       isExposed(start.replicate) && (roundTrips.get(id) ?? 0) > start.election_timeout_ms / 4, // on loopback it is only load
-    describe: (nodes) => `the election timeout is too short for the latency to ${nodes}: it should be ten round trips`,
+    describe: (nodes) =>
+      `the election timeout is too short for the latency to ${nodesText(nodes)}: it should be ten round trips`,
     fix: (examination, id) =>
       restartWith(examination, id, { flags: ["--election-timeout", "2s", "--heartbeat", "200ms"] }),
   },
@@ -91,7 +92,7 @@ export function settingFindings(examination: Examination): readonly Finding[] {
         check: "settings",
         nodes,
         here,
-        message: describe(nodesText(nodes), nodes.length),
+        message: describe(nodes),
         ...fix(examination, first.id),
       },
     ];

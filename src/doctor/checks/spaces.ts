@@ -3,7 +3,7 @@ import type { Examination, SpaceReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { stallOf, unavailableText } from "../../api/cluster_view.ts";
 import { unmovedSpacesOf, unmovedText } from "../../api/status_notes.ts";
-import { nodesText } from "../../lib/phrases.ts";
+import { nodesWith } from "../../lib/phrases.ts";
 import { sizeText } from "../../lib/size.ts";
 import { proa } from "../../lib/errors.ts";
 
@@ -41,8 +41,8 @@ export function spaceFindings({
 function movingFinding(space: SpaceReport, clusterVoters: readonly number[]): readonly Finding[] {
   const missing = (space.wanted_voters ?? clusterVoters).filter((id) => !space.voters.includes(id));
   if (missing.length === 0 || space.leader === null) return [];
-  const [verb, until] = missing.length === 1 ? ["does", "it does"] : ["do", "they do"];
-  const message = `${nodesText(missing)} ${verb} not vote in the space ${space.name} yet: stop no other voter until ${until}`;
+  const until = missing.length === 1 ? "it does" : "they do";
+  const message = `${nodesWith(missing, "does", "do")} not vote in the space ${space.name} yet: stop no other voter until ${until}`;
   return [
     { ...common, check: "spaces", severity: "warning", message, command: proa`cluster status --space ${space.name}` },
   ];

@@ -22,7 +22,7 @@ import { operation, requireLeader } from "../operation.ts";
 import { type MemberStatus, statusOfMembers } from "./member_statuses.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { annotationLevelError } from "../../client/call_errors.ts";
-import { listText, nodesText } from "../../lib/phrases.ts";
+import { listText, nodesWith } from "../../lib/phrases.ts";
 
 const action = "set the feature level";
 
@@ -84,11 +84,11 @@ async function rejectOldMembers(call: Call, level: number): Promise<void> {
   // The first leader of a new cluster may have raised the level meanwhile.
   if (outdated.length === 0 || call.context.node.view(groupZero).level >= level) return;
   const old = outdated.filter(({ status }) => status !== null);
-  const isSingular = outdated.length === 1;
+  const ids = outdated.map(({ id }) => id);
   const reason =
     old.length > 0
       ? `${namesOf(old)} an older build, which could not read the log from then on`
-      : `${nodesText(outdated.map(({ id }) => id))} ${isSingular ? "does" : "do"} not respond, and may run an older build`;
+      : `${nodesWith(ids, "does", "do")} not respond, and may run an older build`;
   const first = old.length > 0 ? "upgrade all members" : "start all members";
   throw new ProaError("UPGRADE_NEEDED", `Cannot continue: ${reason}`, {
     hint: [`${first} first, or remove those that are gone: `, proa`cluster status`],
