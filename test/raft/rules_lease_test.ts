@@ -1,6 +1,7 @@
 /** Rules R4 to R7: lease reads, and the voting restrictions that protect the lease. */
 import { expect, test } from "bun:test";
 import type { Message, NodeId } from "../../src/raft/mod.ts";
+import { change } from "./changing.ts";
 import { Cluster, testLimits } from "./harness.ts";
 import { append, lastRound, Solo } from "./solo.ts";
 
@@ -167,6 +168,17 @@ test("R5 a leadership transfer disables leases for the rest of the term", () => 
   expect(cluster.raft(2).view.role.kind).toBe("leader");
   cluster.propose(2, "x=2");
   cluster.deliver();
+  expect(leaseRead(cluster)).toBeUndefined();
+});
+
+test("R5 M9 a removed leader serves no lease read once it has ordered the election of its successor", () => {
+  const cluster = leaderWithLease();
+  change(cluster, 1, [2, 3]);
+  while (cluster.pool.length > 0 && !cluster.pool.some(({ kind }) => kind === "TimeoutNow")) cluster.deliverOnce();
+  for (const id of [2, 3]) cluster.cut(id, 1);
+  cluster.deliver();
+  expect([2, 3].map((id) => cluster.raft(id).view.role.kind)).toContain("leader");
+  expect(cluster.raft(1).view.role.kind).toBe("leader");
   expect(leaseRead(cluster)).toBeUndefined();
 });
 
