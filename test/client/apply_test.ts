@@ -131,6 +131,26 @@ test("an apply with the revision of its plan reports each kind of change since, 
     expect(await client.apply("app/", { put: "2" }, { ifRevision: 7 })).toMatchObject({ ok: true, revision: 8 });
   }));
 
+test("an edit since the plan is found behind several pages of writes to a key with a lease", () =>
+  withSingleNode(async ({ client }) => {
+    const { revision } = await client.apply("app/", { mode: "old" });
+    await client.put("app/mode", "hotfix");
+    for (let at = 0; at < 40; at++) await client.put("app/worker", `${at}`.padEnd(100_000), { ttlMs: 600_000 });
+    expect((await client.history({ prefix: "app/" }, { values: true })).next).not.toBeNull();
+    const result = await client.apply("app/", { mode: "new" }, { ifRevision: revision });
+    expect(result).toMatchObject({ ok: false, conflicts: [{ key: "mode" }] });
+  }));
+
+test("the undo of an apply that has written nothing leaves the write of its revision alone", () =>
+  withSingleNode(async ({ client }) => {
+    const { revision } = await client.put("app/mode", "on");
+    for (const dryRun of [false, true]) {
+      const applied = await client.apply("app/", { mode: dryRun ? "off" : "on" }, { dryRun });
+      expect([applied.revision, await applied.undo()]).toEqual([revision, { skipped: [] }]);
+    }
+    expect(await client.revision()).toBe(revision);
+  }));
+
 const leased = { ttlMs: 600_000 };
 const interferences: Record<string, readonly [attempts: number, (client: Client) => Promise<unknown>]> = {
   "deletes an unchanged key": [2, (client) => client.delete("app/a")],
