@@ -37,6 +37,18 @@ test("a repair takes a space of two voters from the other voter, and never drops
     await until("a healthy cluster", async () => (await cluster.proa("cluster status --check")).status === 0);
   }));
 
+test("a repair keeps the large values of a space whose only voter is the repaired node", () =>
+  withEmbedded({}, async (cluster) => {
+    const value = "v".repeat(100_000); // stored in a segment
+    await cluster.exits(0, "space create solo --voters 3");
+    for (const space of ["default", "solo"]) await cluster.client(space).put("key", value);
+    await cluster.kill(3);
+    await cluster.leader([1, 2]);
+    await cluster.exits(0, "node repair --data n3");
+    await cluster.restart(3);
+    for (const space of ["default", "solo"]) expect((await cluster.client(space, [3]).get("key")).text).toBe(value);
+  }));
+
 test("the repair of one of two voters needs no quorum, and suggests no removal of a space, which would need one", () =>
   // The leader outlives its follower by an election timeout.
   withEmbedded({ nodes: 2, flags: ["--election-timeout", "3s"] }, async (cluster) => {
