@@ -136,6 +136,19 @@ test("a candidate waits behind candidates whose values exceed a response", () =>
     expect((await elected).leader.name).toEqual(bytes("election"));
   }));
 
+test("a waiting candidate counts with its value, and returns that memory when it is elected", () =>
+  withLimits(async ({ client, etcd, holdings, service: { context } }) => {
+    await client.put("election/first", "");
+    await etcd.invoke("KV/Range", { key: bytes("a") });
+    const bytesBefore = holdings.bytes;
+    const elected = etcd.invoke("Election/Campaign", { name: bytes("election"), value: bytes(value) });
+    await until(() => context.watches.count === 1);
+    expect(holdings.bytes - bytesBefore).toBeGreaterThan(value.length);
+    await client.delete("election/first");
+    await elected;
+    expect(holdings.bytes - bytesBefore).toBeLessThan(value.length);
+  }));
+
 test("a waiter holds no memory for work while it waits", () =>
   withSmallNode(async ({ client, etcd, service: { context } }) => {
     await Promise.all(Array.from({ length: 1000 }, (_, at) => client.put(`lock/k${at}`, "")));
