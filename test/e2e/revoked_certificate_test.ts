@@ -73,7 +73,7 @@ test(
 );
 
 test(
-  "the serial number of a node is refused, and does not stop a node that was down at the revocation",
+  "the serial number of a node is refused, and one that was revoked while its node was down counts after its removal",
   withEmbeddedHosts(async (a, b, c) => {
     await a.ok("proa cert ca && proa cert client admin");
     for (const name of ["0", "1", "2", "unused"]) await a.ok(`proa cert node 127.0.0.1 --name ${name}`);
@@ -97,6 +97,14 @@ test(
     await start(c, 2);
     await c.ok(`proa put k after -e ${c.service} --cert ${tls.cert}`);
     await a.fails(`proa get k -e ${a.service} --cert ${fileOf("unused")}`, 8, "was revoked");
+
+    // The certificate of a member is exempt only until its removal.
+    await a.fails(revoke("2"), 2, "it is valid for a node");
+    await a.ok(`proa get k -e ${a.service} --cert ${fileOf("2")}`);
+    await c.kill();
+    await a.connect({ tls }).put("k", "without node 3");
+    await a.ok(`proa cluster remove 3 --yes -e ${a.service} --cert ${tls.cert}`);
+    await a.fails(`proa get k -e ${a.service} --cert ${fileOf("2")}`, 8, "was revoked");
   }),
 );
 
