@@ -221,7 +221,7 @@ export class UdpTransport implements Transport {
   private pack(to: NodeId, datagrams: readonly Uint8Array[], packets: UdpPacket[]): void {
     const peer = this.peers.get(to);
     if (peer === undefined) return;
-    if (!this.endpoint.connected(to)) this.resolve(peer);
+    if (peer.address === null || !this.endpoint.connected(to)) this.resolve(peer);
     if (peer.address === null) return;
     for (const datagram of datagrams) packets.push({ datagram, to: peer.address });
   }

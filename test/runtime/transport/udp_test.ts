@@ -162,6 +162,29 @@ describe("UDP", () => {
     for (const node of [one, two, three]) node.close();
   });
 
+  test("a connected peer is reached at its new address without a disconnection", async () => {
+    const ports = { 1: await freePort(), 2: await freePort() };
+    const one = udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, limits });
+    const two = udpNode({ self: 2, port: ports[2], peers: { 1: ports[1] }, limits });
+    const received = collect(two);
+    let forwarded = 0;
+    const newAddress = await openUdp({
+      hostname: host,
+      port: 0,
+      receive: (datagram) => {
+        forwarded++;
+        newAddress.send([{ datagram, to: { address: host, port: ports[2] } }]);
+      },
+    });
+    await one.listen();
+    await two.listen();
+    await until(() => one.connected(2) && two.connected(1));
+    one.setPeers([{ id: 2, host, port: newAddress.port }]);
+    one.send([heartbeat({ to: 2, round: 1 })]);
+    await until(() => received.length === 1 && forwarded > 0);
+    for (const each of [one, two, newAddress]) each.close();
+  });
+
   test("a removed peer stays reachable for a grace period and is then ignored", async () => {
     const ports = { 1: await freePort(), 2: await freePort() };
     const one = udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, limits: { removalGraceMs: 200 } });
