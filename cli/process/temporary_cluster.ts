@@ -80,10 +80,10 @@ export class TemporaryCluster {
   }
 
   /** Starts all nodes, and waits until they are ready. With a `lossRate`, relays drop that share of their packets. */
-  async startAll(lossRate: number | null): Promise<void> {
-    await this.track((deadline) => this.local.start(this.file, deadline));
-    // The list of the first start identifies the cluster. The lists of later starts only update the addresses.
-    if (lossRate !== null) await this.track((deadline) => this.restartBehindRelays(lossRate, deadline));
+  startAll(lossRate: number | null): Promise<void> {
+    return this.track((deadline) =>
+      lossRate === null ? this.local.start(this.file, deadline) : this.startBehindRelays(lossRate, deadline),
+    );
   }
 
   /** Kills nodes with SIGKILL. */
@@ -114,18 +114,18 @@ export class TemporaryCluster {
     });
   }
 
-  private async restartBehindRelays(lossRate: number, deadline: number): Promise<StartFailure | null> {
+  /** Each node advertises its relay. Its peers would otherwise discover the address that it binds, and switch to it. */
+  private async startBehindRelays(lossRate: number, deadline: number): Promise<StartFailure | null> {
     const { local, file, runtime } = this;
     const { transport, servers } = file;
-    await local.stopChildren();
     const relays = (this.relays = new LossyRelays({ transport, lossRate, random: seededRandom(seed), runtime }));
     const relayed = await Promise.all(
       servers.map(async (server) => ({ ...server, replicate: await relays.open(server.replicate) })),
     );
     const flags = transport === "udp" ? ["--mtu", String(mtu)] : [];
-    for (const self of servers) {
-      const list = relayed.map((server) => (server.id === self.id ? self : server));
-      if (!this.isRemoved) await local.startNode(self.id, { ...file, servers: list }, flags);
+    for (const { id, replicate } of servers) {
+      const listen = ["--listen", formatHostPort(replicate)];
+      if (!this.isRemoved) await local.startNode(id, { ...file, servers: relayed }, [...listen, ...flags]);
     }
     return local.waitUntilReady(servers, deadline);
   }

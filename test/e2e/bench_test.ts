@@ -1,11 +1,19 @@
 /** `proa bench` on the compiled executable: temporary clusters and their cleanup. */
 import { expect, test } from "bun:test";
+import { once } from "node:events";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { formatHostPort } from "../../src/api/server_list.ts";
+import { readClusterFile } from "../../src/demo/cluster_file.ts";
+import { Layout } from "../../src/demo/layout.ts";
+import { nodeView } from "../../src/demo/node_view.ts";
 import { extendedTest } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
+import { spawn } from "../helpers/child_process.ts";
 import { run } from "../helpers/run.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { until } from "../helpers/until.ts";
 
 /** Returns the report of a run that must leave no file behind. */
 async function measure(line: string) {
@@ -35,6 +43,30 @@ extendedTest("bench reports one row per transport under packet loss and cleans u
   ]);
   for (const { ok, elections } of rows) expect([Number(ok) > 0, typeof elections]).toEqual([true, "number"]);
 });
+
+test("under packet loss, the nodes know only the addresses of the relays, so that none can bypass them", () =>
+  inTempDirectory(async (TMPDIR) => {
+    const line = "bench --local 2 --transport udp --loss 2 --rate 10 --duration 1h";
+    const child = spawn(proaBinary(), line.split(" "), { env: { TMPDIR }, stdio: "ignore" });
+    const closed = once(child, "close");
+    try {
+      const { servers } = await until(
+        "the cluster file",
+        () => readdirSync(TMPDIR).map((name) => readClusterFile(new Layout(join(TMPDIR, name))))[0],
+      );
+      const boundAddresses = servers.map(({ replicate }) => formatHostPort(replicate));
+      for (const { service } of servers) {
+        const report = await until("the load", async () => {
+          const found = (await nodeView(formatHostPort(service)))?.report;
+          return found !== undefined && found.revision > 1 && found;
+        });
+        expect(report.servers.map(({ replicate }) => boundAddresses.includes(replicate))).toEqual([false, false]);
+      }
+    } finally {
+      child.kill();
+      await closed;
+    }
+  }));
 
 test("a run that times out before any measurement fails", async () => {
   const line = "bench --local 1 --warmup 1m --timeout 3s --json";
