@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { FrameBuilder } from "../../cli/commands/bench/frames.ts";
 import { KeyHistory } from "../../cli/commands/bench/history.ts";
+import type { FrameOutcome } from "../../cli/commands/bench/lane.ts";
 import { type BenchRequest, planOf } from "../../cli/commands/bench/plan.ts";
 import { optionsOf, rowsText } from "../../cli/commands/bench/transports.ts";
 import { benchJson, benchText, progressText } from "../../cli/commands/bench/report.ts";
@@ -171,12 +172,26 @@ test("the report has exactly the documented JSON fields and a human-readable for
   );
 });
 
-test("a run in which every request has failed so far continues until one succeeds", async () => {
+/** Extends a run in which requests end at the given seconds. Returns the second at which the run ends. */
+async function endOfRun(outcomes: Readonly<Record<number, FrameOutcome>>): Promise<number> {
   const counters = new Counters();
   counters.begin(performance.now());
-  const requests = { op: "put", count: 1, first: performance.now(), step: 0 } as const;
-  counters.record("unknown", requests);
-  setImmediate(() => counters.record("ok", requests));
-  await waitForFirstSuccess(counters, { isReached: () => false, before: (work) => work });
-  expect([counters.total.unknown, counters.total.ok]).toEqual([1, 1]);
+  let second = 0;
+  const before = async (): Promise<null> => {
+    const outcome = outcomes[++second];
+    if (outcome !== undefined) counters.record(outcome, { op: "put", count: 1, first: performance.now(), step: 0 });
+    return null;
+  };
+  await waitForFirstSuccess(counters, { isReached: () => second === 60, before }, () => second * 1000);
+  return second;
+}
+
+test("a run in which every request has failed so far continues until one succeeds", async () => {
+  expect(await endOfRun({ 1: "unknown", 2: "ok" })).toBe(2);
+});
+
+test("the time to find the next leader begins when a request to a silent leader times out", async () => {
+  expect(await endOfRun({ 5: "unknown", 6: "notApplied", 7: "ok" })).toBe(7);
+  expect(await endOfRun({ 5: "unknown", 9: "notApplied" })).toBe(10);
+  expect(await endOfRun({ 1: "notApplied" })).toBe(6);
 });

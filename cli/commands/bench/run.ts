@@ -108,9 +108,15 @@ async function reportProgress(
 export async function waitForFirstSuccess(
   { total }: Counters,
   end: Pick<StopCondition, "isReached" | "before">,
+  now = (): number => performance.now(),
 ): Promise<void> {
-  const deadline = performance.now() + leaderTimeoutMs;
-  while (total.ok === 0 && !end.isReached() && performance.now() < deadline) await end.before(sleep(10));
+  const waitWhile = async (holds: () => boolean): Promise<void> => {
+    while (total.ok === 0 && !end.isReached() && holds()) await end.before(sleep(10));
+  };
+  // The search for the next leader begins with a failure. If the old leader is silent, that is the timeout of a request.
+  await waitWhile(() => total.notApplied + total.unknown === 0);
+  const deadline = now() + leaderTimeoutMs;
+  await waitWhile(() => now() < deadline);
 }
 
 function notLinearizableError(keys: readonly string[]): ProaError {
