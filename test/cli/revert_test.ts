@@ -38,6 +38,7 @@ test("each command warns of a revision above the default message limit of gRPC, 
     for (const flags of ["--dry-run", ""]) expect(await warns(`revert --prefix a/ --rev 2 ${flags}`)).toBe(true);
     expect(await warns("apply - --prefix b/", records(2000, 4, 2000))).toBe(false);
     expect(await warns("import", records(1, 4, 4_200_000))).toBe(true);
+    expect(await warns("import --quiet", records(1, 5, 4_200_000))).toBe(false);
     expect(await warns("txn", [1, 2, 3, 4, 5].map((at) => `then put ${at} ${"v".repeat(900_000)}\n`).join(""))).toBe(
       true,
     );

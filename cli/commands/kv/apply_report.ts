@@ -55,6 +55,7 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
       (sum, { key, put }) => sum + eventBytesOf(key, put?.value.length ?? null),
       0,
     ),
+    context,
   );
   if (output.mode === "table" && output.quiet && !dryRun) return;
 

@@ -101,7 +101,7 @@ async function warnOfLargeDeletes(outcomes: readonly Outcome[], context: Context
     const { revision, deleted } = result.fields;
     if (typeof revision !== "number" || typeof deleted !== "number") continue;
     const range = deletedRangeOf(fields);
-    if (range !== null) warnOfLargeRevision(await deletionBytesOf({ range, deleted, revision }, context));
+    if (range !== null) warnOfLargeRevision(await deletionBytesOf({ range, deleted, revision }, context), context);
   }
 }
 

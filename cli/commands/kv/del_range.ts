@@ -50,7 +50,7 @@ export async function deleteRange(range: KeyRange, options: DeleteOptions, conte
     warn(`deleted ${services} keys of registered services; if one belonged to an etcd election, restart its candidate`);
   for (const name of entries?.map(({ key }) => lockNameOf(utf8Text(key) ?? "")) ?? [])
     if (name !== null) warn(`ended the lock ${escapeText(name)}`);
-  warnOfLargeRevision(await deletionBytesOf({ range, ...deletion }, context));
+  warnOfLargeRevision(await deletionBytesOf({ range, ...deletion }, context), context);
   return deletion;
 }
 
@@ -65,7 +65,10 @@ export async function preview(target: KeyRange | Pick<Entry, "key">, ifRev: numb
     const kept = new Set(await withoutServices(ofEtcd, context));
     for (const entry of entries) if (!kept.has(entry)) keys.push(entry.key);
   }
-  warnOfLargeRevision(keys.reduce((sum, key) => sum + eventBytesOf(key, null), 0));
+  warnOfLargeRevision(
+    keys.reduce((sum, key) => sum + eventBytesOf(key, null), 0),
+    context,
+  );
   const result = { dry_run: true, deleted: keys.length, keys: keys.map((key) => jsonBytes("key", key)) };
   context.output.result(result, () => `${[`would delete ${keys.length} keys`, ...keys.map(escapeBytes)].join("\n")}\n`);
 }

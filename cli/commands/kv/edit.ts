@@ -47,7 +47,7 @@ export async function edit(request: RequestOf<"kv edit">, context: Context): Pro
         "PRECONDITION_FAILED",
         `Cannot save ${escapeBytes(key)}: another client changed it while it was being edited`,
       );
-    warnOfLargeRevision(eventBytesOf(key, value.length));
+    warnOfLargeRevision(eventBytesOf(key, value.length), context);
     context.output.confirmation({ changed: true, revision }, `ok rev=${revision}`);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;

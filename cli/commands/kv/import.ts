@@ -133,7 +133,7 @@ async function showDryRun(
   const title = `would import ${pairs.length - locks} keys from ${form}`;
   if (locks > 0) output.note(`would skip ${locks} keys of locks`);
   warnOfLeaseIds(keysEndingInLease(writes), context);
-  warnOfLargeValues(writes);
+  warnOfLargeValues(writes, context);
   if (plan instanceof ProaError) {
     const lines = [title, ...first.map(escapeBytes), ...(pairs.length > shownMax ? ["…"] : [])];
     output.result({ ...fields, compared: false }, () => `${lines.join("\n")}\n`);
@@ -217,7 +217,7 @@ async function run(source: Source, request: ImportRequest, context: Context): Pr
       repeated.add(pairs);
       for (const part of splitAtDuplicates(pairs)) {
         for (const items of runsOf(part.map((pair) => itemOf(pair, request))))
-          await write(client, items, source.form, progress);
+          warnOfLargeValues(await write(client, items, source.form, progress), context);
       }
     }
   } catch (error) {
@@ -247,7 +247,8 @@ function report(
   if (dropped.flags > 0) context.output.note(`${dropped.flags} keys had flags, which proa does not keep`);
 }
 
-async function write(client: Client, run: readonly Item[], form: ImportFormat, progress: Progress): Promise<void> {
+/** Returns the items that it has written. */
+async function write(client: Client, run: readonly Item[], form: ImportFormat, progress: Progress): Promise<Item[]> {
   const keys = run.map(({ command }) => command.key);
   const stored = await leasedVersions(client, keys);
   const known = await dropFormerEntries(client, run, form);
@@ -258,16 +259,16 @@ async function write(client: Client, run: readonly Item[], form: ImportFormat, p
   for (const { revision } of results) progress.revision = Math.max(progress.revision ?? 0, revision);
   const written = items.filter((_, at) => results[at]?.status === "ok");
   for (const { dropped } of written) if (dropped !== null) progress.dropped[dropped]++;
-  warnOfLargeValues(written);
   for (const key of keysEndingInLease(written)) progress.endingInLease.push(key);
   progress.suspect ??= written.find((item) => mayBeLockEntry(item, form))?.command.key;
   progress.imported += written.length;
   progress.skipped += run.length - written.length;
+  return written;
 }
 
 /** Each put of an import is a revision of its own. */
-function warnOfLargeValues(pairs: readonly Pair[]): void {
-  for (const { command } of pairs) warnOfLargeRevision(eventBytesOf(command.key, command.value.length));
+function warnOfLargeValues(pairs: readonly Pair[], context: Context): void {
+  for (const { command } of pairs) warnOfLargeRevision(eventBytesOf(command.key, command.value.length), context);
 }
 
 /** The maximum number of attempts for a put whose outcome is unknown. A retry writes the same value, so it is safe. */

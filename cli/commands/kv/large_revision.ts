@@ -31,9 +31,9 @@ export function eventBytesOf(key: Uint8Array, valueBytes: number | null): number
   return key.length + (valueBytes === null ? overheadBytes.delete : overheadBytes.put + valueBytes);
 }
 
-/** `eventBytes` is the sum of {@link eventBytesOf} over one revision. */
-export function warnOfLargeRevision(eventBytes: number): void {
-  if (eventBytes <= eventBytesMax) return;
+/** `eventBytes` is the sum of {@link eventBytesOf} over one revision. `--quiet` omits the warning, since the write is right. */
+export function warnOfLargeRevision(eventBytes: number, { output }: Pick<Context, "output">): void {
+  if (eventBytes <= eventBytesMax || output.quiet) return;
   warn(
     "the changes of one revision exceed 4 MiB, the default message limit of gRPC, so they can end the watches of etcd " +
       "clients; raise the receive limit of those clients",

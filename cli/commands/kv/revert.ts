@@ -78,14 +78,14 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
     const { obstacles, writes, locks } = await planAtomicRevert(store, changes).catch(withSizeHint);
     if (obstacles.length > 0) throw await refusalOf(obstacles);
     const reverseChanges = writes.map(({ key, before, after }) => ({ key, before: after, after: before }));
-    await printChanges(withSizeWarnings(reverseChanges), { output, fields: { dry_run: true, ...span } });
+    await printChanges(withSizeWarnings(reverseChanges, context), { output, fields: { dry_run: true, ...span } });
     if (locks.length > 0) output.note(`would skip ${locks.length} keys of locks`);
     return;
   }
   if (request.dryRun) {
     const reverse = { from: span.until, until: span.from };
     const reverseChanges = differences(client, selection, reverse, { leases: true, locks: false });
-    await printChanges(withSizeWarnings(reverseChanges), { output, fields: { dry_run: true, ...span } });
+    await printChanges(withSizeWarnings(reverseChanges, context), { output, fields: { dry_run: true, ...span } });
     return;
   }
   const isEverything = selection.start.length === 0 && !("end" in selection) && request.until === undefined;
@@ -137,7 +137,10 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   const revision = revisions.at(-1) ?? (await client.revision());
   const isChanged = first !== undefined;
   if (revisions.length > 1) warn(`the revert was too large for one revision, and took ${revisions.length} revisions`);
-  warnOfLargeRevision([...eventBytes.values()].reduce((largest, bytes) => Math.max(largest, bytes), 0));
+  warnOfLargeRevision(
+    [...eventBytes.values()].reduce((largest, bytes) => Math.max(largest, bytes), 0),
+    context,
+  );
   output.confirmation(
     { ...span, ...counts, skipped, revision, revisions: revisions.length > 1 ? revisions.length : undefined },
     `restored ${counts.restored} keys, deleted ${counts.deleted} rev=${revision}`,
@@ -179,6 +182,7 @@ function withSizeHint(error: unknown): never {
 /** Passes on the changes of a dry run, whose `after` is the state to restore, and then warns as the revert would. */
 async function* withSizeWarnings(
   changes: AsyncIterable<Difference> | Iterable<Difference>,
+  context: Context,
 ): AsyncGenerator<Difference, void, void> {
   const size = { keys: 0, bytes: 0, eventBytes: 0 };
   for await (const change of changes) {
@@ -188,7 +192,7 @@ async function* withSizeWarnings(
     size.eventBytes += eventBytesOf(change.key, valueBytes);
     yield change;
   }
-  if (fitsOneRevision(size)) warnOfLargeRevision(size.eventBytes);
+  if (fitsOneRevision(size)) warnOfLargeRevision(size.eventBytes, context);
   else warn("the revert is too large for one revision, and would take several revisions");
 }
 

@@ -32,7 +32,7 @@ export async function txn({ file, must, requestId }: RequestOf<"kv txn">, contex
   const operations = (outcome.succeeded ? body.then : body.else) ?? [];
   if (results.some((result, at) => result.op === "del" && result.deleted > 0 && selectsEveryKey(operations[at])))
     printUndo({ prefix: "" }, { from: revision - 1, until: revision, isUnrestricted: true }, context);
-  warnOfLargeRevision(await writtenBytesOf(operations, outcome, context));
+  warnOfLargeRevision(await writtenBytesOf(operations, outcome, context), context);
   if (!must || outcome.succeeded) return;
   throw new ProaError("PRECONDITION_FAILED", "A comparison failed, so the transaction ran its else branch", {
     applied: "yes",
