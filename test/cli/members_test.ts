@@ -199,6 +199,6 @@ test("invalid arguments are rejected before any request but that for the cluster
       expect([args, status, stdout, stderr.includes(says) ? says : stderr]).toEqual([args, 2, "", says]);
       expect(stderr).toContain("hint: ");
     }
-    expect(requests.filter((request) => request !== "GET /livez")).toEqual([]);
+    expect(requests).toEqual([]);
   });
 });

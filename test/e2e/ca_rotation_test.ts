@@ -73,7 +73,7 @@ test(
 
     await b.restart(); // with the token of the old CA
     await b.rotate(3_600_000);
-    await a.fails("proa cluster remove 2", 0, "until you rotate the CA: proa cert rotate --overlap 24h");
+    await a.fails("proa cluster remove 2", 0, "until you run: proa cert rotate --overlap 24h");
     await b.kill();
     const exposed = await a.run("proa cert rotate");
     expect(exposed.stderr).toMatch(/access tokens have ended.*node 2 left during the rotation/s);

@@ -205,7 +205,7 @@ function warnIfUnverified(change: Change, isBeingUpgraded: boolean, context: Con
 
 function votersIn(ids: string): readonly MemberReference[] {
   if (ids === "") throw usageError("cluster set-voters", "the list of voters is missing");
-  const hint = ["specify each voter once: ", proa`cluster set-voters 1,2,4`];
+  const hint = "list each voter once, and separate the voters by commas, as in 1,2,4";
   const invalid = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot set the voters ${ids}: ${reason}`, { hint });
   return parseOrThrow(ids, memberList, invalid);
@@ -238,7 +238,7 @@ function printChange(context: Context, change: Change, text: string): void {
   context.output.confirmation(change, stdoutIsTerminal() ? withKnownHosts(text, context) : text); // scripts compare the line
   if (change.needs_ca_rotation === true)
     noteCommand(
-      ["a removed host keeps the CA key, and with it full access, until you rotate the CA: ", rotationCommand()],
+      ["a removed host keeps the CA key, and with it full access, until you run: ", rotationCommand()],
       context,
     );
 }
