@@ -23,17 +23,22 @@ test("a clock offset within the measurement error is not reported", () => {
   expect(clockMessages([0, 3000], [0, 3000], [9000, 3000])).toEqual(["the clock of node 3 is 9s ahead of the others"]);
 });
 
-function growCommand(replicate: string): string | undefined {
+function growCommand(replicate: string, isRoot = true): string | undefined {
   const view = { nodes: [], quorum: 1, voters: 1, voters_active: 1, leader: 1 };
   const reports = [{ key_count: 0, members: { voters: [1], retired: [] }, servers: [{ id: 1, replicate }] }];
   return hintText(
-    quorumFindings({ view, reports, silent: [], machines: new Map() } as unknown as Examination)[0]?.command ?? "",
+    quorumFindings({ view, reports, silent: [], machines: new Map(), isRoot } as unknown as Examination)[0]?.command ??
+      "",
   );
 }
 
 test("a single node on loopback is advised to grow with --init", () => {
   expect(growCommand("127.0.0.1:4001")).toContain("--existing --init --advertise HOST --data DIRECTORY");
   expect(growCommand("db1:4001")).toBe("proa cluster add 2 HOST:PORT");
+});
+
+test("a user who cannot see how the cluster was created gets no command to grow it", () => {
+  expect(growCommand("127.0.0.1:4001", false)).toStartWith("ask a user with the role root");
 });
 
 test("a node that is loading a snapshot is mentioned, although the leader sees no lag", () => {
@@ -83,7 +88,8 @@ test("two voters with a working learner are advised to promote it", () => {
     const servers = [1, 2, 3].map((id) => ({ id, replicate: `h${id}:4001` }));
     const reports = [{ key_count: 0, members: { voters: [1, 2], learners: [3], retired: [] }, servers }];
     return hintText(
-      quorumFindings({ view, reports, silent: [], spaces: [], authority: reports[0], spare: 0 })[0]?.command ?? "",
+      quorumFindings({ view, reports, silent: [], spaces: [], authority: reports[0], spare: 0, isRoot: true })[0]
+        ?.command ?? "",
     );
   };
   expect(commandFor("ok")).toBe("proa cluster promote 3");

@@ -4,7 +4,7 @@ import { joinCommand } from "../../lib/shell_quote.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { unusedId } from "../fixes.ts";
-import { growCommand } from "./quorum.ts";
+import { askAdministrator, growCommand } from "./quorum.ts";
 import { type Hint, proa } from "../../lib/errors.ts";
 
 export function inactiveSettingFindings(examination: Examination): readonly Finding[] {
@@ -21,12 +21,13 @@ export function inactiveSettingFindings(examination: Examination): readonly Find
 }
 
 function fixFor(examination: Examination, setting: InactiveSetting | undefined): Hint {
-  const { isManaged, reports } = examination;
+  const { isManaged, isRoot, reports } = examination;
   if (setting?.cause === "too_few_voters") return growCommand(examination);
   if (setting?.cause === "no_backup_target") return proa`cluster set backup_to=DIRECTORY`;
   if (setting?.cause === "no_auto_compaction")
     return proa`cluster compact REVISION ${setting.space === "default" ? [] : ["--space", setting.space]}`;
   if (setting?.cause !== "no_spare") return proa`cluster status`;
+  if (!isRoot) return askAdministrator;
   return isManaged
     ? [proa`token create`, `; on a new host: ${joinCommand("TOKEN", ["HOST", "--learner"])}`]
     : proa`cluster add ${unusedId(reports)} HOST:PORT --learner`;

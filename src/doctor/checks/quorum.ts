@@ -113,14 +113,18 @@ function tooFewVotersFinding(examination: Examination): Finding {
   };
 }
 
+/** How a node is added depends on whether the cluster has its own CA, which only an administrator can see. */
+export const askAdministrator = "ask a user with the role root to run the doctor, which then prints the command";
+
 /** The command that adds a voter. */
 export function growCommand(examination: Examination): Hint {
-  const { reports, isManaged, isDemo, view, authority } = examination;
+  const { reports, isManaged, isDemo, isRoot, view, authority } = examination;
   const learner = view.nodes.find(
     ({ id, state }) =>
       authority?.members.learners.includes(id) === true && !isMissing(state) && state !== "out_of_service",
   );
   if (learner !== undefined) return proa`cluster promote ${learner.id}`;
+  if (!isRoot) return askAdministrator;
   const join = `on a new host: ${joinCommand("TOKEN", ["HOST"])}`;
   if (isManaged) return [proa`token create`, `; ${join}`];
   const id = unusedId(reports);
