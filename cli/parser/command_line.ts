@@ -7,6 +7,7 @@ import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { resolveAliases, shortForms } from "./aliases.ts";
 import { InvalidValueError, kebabCase, repeatRuleOf } from "./command.ts";
 import type { ArgumentSpecs, Command, Input, OptionSpec, OptionSpecs } from "./command.ts";
+import { attachDashedValues, hasFlagBeforeNumber, isShortGroup } from "./dashed_values.ts";
 import { globalOptions, type GlobalInput } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
 import { checkProgramWords } from "./program_words.ts";
@@ -80,7 +81,7 @@ function parse(typedArgv: readonly string[], table: readonly Command[], checks: 
   const decisions: (() => Invocation)[] = [];
   const root = buildParser(routesFor(argv, table.flatMap(routesTo)), (decision) => decisions.push(decision));
   try {
-    root.parse(passthroughArgs(argv, table) ?? markBarePrefix(argv), { from: "user" });
+    root.parse(passthroughArgs(argv, table) ?? withWholeValues(markBarePrefix(argv), table), { from: "user" });
   } catch (error) {
     if (!(error instanceof ParserExit)) throw error;
     decisions.push(() => invocationOfExit(error, argv, checks));
@@ -90,6 +91,18 @@ function parse(typedArgv: readonly string[], table: readonly Command[], checks: 
   assert(decision !== undefined, "commander neither ran an action nor refused");
   return decision();
 }
+
+/** Keeps the parser of the global options from taking a value apart. Throws USAGE if it cannot. */
+function withWholeValues(argv: readonly string[], table: readonly Command[]): readonly string[] {
+  if (!argv.some(isShortGroup)) return argv;
+  const root = newParser([], globalOptions);
+  const command = commandNamedIn(resolveAliases(root.parseOptions([...argv]).operands, table), table);
+  const words = attachDashedValues(argv, { ...globalOptions, ...command?.options });
+  if (hasFlagBeforeNumber(words)) throw syntaxError("unknown option in place of the value", dashedValueHint);
+  return words;
+}
+
+const dashedValueHint = "if the value begins with a dash, write all options first, and then: proa kv put KEY -- VALUE";
 
 /** Whether the command line asks for JSON; undefined if it names no format. The rest of the line may be invalid. */
 export function asksForJson(argv: readonly string[]): boolean | undefined {
@@ -245,10 +258,7 @@ function invocationOfExit(exit: ParserExit, argv: readonly string[], checks: Lin
   const corrections = correctionsOf(word, similar, kind === "command" && path.length === 0);
   const [meant] = corrections;
   if (meant === undefined && mayBeValue === true)
-    throw syntaxError(
-      "unknown option in place of the value",
-      "if the value begins with a dash, write all options first, and then: proa kv put KEY -- VALUE",
-    );
+    throw syntaxError("unknown option in place of the value", dashedValueHint);
   if (meant === undefined) throw syntaxError(text, `see ${helpCommand(path)}`);
   const isUnique = corrections.length === 1;
   const corrected = isUnique ? correctedCommand(argv, { typed: word, meant }, checks) : null;
