@@ -20,6 +20,7 @@ test("a closed pipe changes no verdict, and ends a listing or a watch with 0", (
       "echo a: 3 | proa kv apply - --prefix app/ --if-rev 2 --json": 6,
       "proa kv diff app/a --exit-code --output jsonl": 7,
       "proa kv revert --prefix app/ --rev 1 --until 2": 6,
+      "proa kv revert --prefix app/ --rev 1 --until 2 --atomic --dry-run --json": 6,
       "printf 'if missing app/a\\nthen put b 1' | proa kv txn --must": 6,
       [`proa probe -e ${await desertedEndpoint()} --patience 10ms`]: 3,
       "proa backup save /dev/fd/4 4>&3": 9,

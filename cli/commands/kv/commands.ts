@@ -364,7 +364,7 @@ const diff = command({
 
 const revert = command({
   path: ["kv", "revert"],
-  endsWithReader: ({ dryRun }) => dryRun === true,
+  endsWithReader: ({ dryRun, atomic }) => dryRun === true && atomic !== true,
   readsThenWrites: true,
   inSpace: true,
   summary: "Restore keys to an earlier revision or time",
