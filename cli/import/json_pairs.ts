@@ -6,7 +6,7 @@ import { ExportFrame } from "./export_frame.ts";
 import { parseStrict, parseWithComments, readNestedJson, readTextOfJson } from "./json_text.ts";
 import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
 import { LeaseMarks } from "./lease_marks.ts";
-import { wrappedGap, wrappedRecords } from "./other_tools.ts";
+import { splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, leasedPair, pairOf, type Gap, type Pair } from "./pair.ts";
 import { holdsSettings, mayHoldSettings } from "./settings_or_record.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -154,7 +154,9 @@ export class JsonSource implements Source {
     if (wrapped !== null) {
       this.form = "json";
       this.otherGap ??= wrappedGap(value, line);
-      return wrapped.map((record) => pairOf(record, line));
+      const { records, nulls } = splitNulls(wrapped);
+      for (const name of nulls) this.nulls.push(name);
+      return records.map((record) => pairOf(record, line));
     }
     const mayBeLone = this.from === null && this.pieces === 1 && position === "alone";
     return mayBeLone ? this.readFirstObject(piece) : this.readObject(piece);

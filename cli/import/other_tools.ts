@@ -33,6 +33,12 @@ export function wrappedRecords(value: Fields, line: number): readonly Fields[] |
   return null;
 }
 
+/** Separates the keys whose value is null, with which a patch of Kubernetes removes a key. */
+export function splitNulls(all: readonly Fields[]): { readonly records: readonly Fields[]; readonly nulls: string[] } {
+  const isNull = (record: Fields): boolean => record["value"] === null || record["value_b64"] === null;
+  return { records: all.filter((record) => !isNull(record)), nulls: all.filter(isNull).map(({ key }) => String(key)) };
+}
+
 /** Why the records that {@link wrappedRecords} finds in `value` are incomplete; null if nothing says so. */
 export function wrappedGap({ metadata, node }: Fields, line: number): Gap | null {
   if (isRecord(metadata) && (Boolean(metadata["continue"]) || Number(metadata["remainingItemCount"]) > 0))

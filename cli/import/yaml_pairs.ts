@@ -12,7 +12,7 @@ import {
   type YAMLError,
 } from "yaml";
 import { LineNotes } from "./line_notes.ts";
-import { wrappedGap, wrappedRecords } from "./other_tools.ts";
+import { splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, QuotingError, shortList } from "./pair.ts";
 import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
 import { checkYamlSize } from "./yaml_size.ts";
@@ -36,11 +36,12 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   const isWrapped =
     unwraps && document.has("apiVersion") && /^(?:ConfigMap|Secret|List)$/.test(String(document.get("kind")));
   const object = isWrapped ? (JSON.parse(valueText(tree)) as Record<string, unknown>) : {};
-  const records = wrappedRecords(object, first);
+  const wrapped = wrappedRecords(object, first);
   const lineOf = (key: string): number => lineAt(offsetOfKey(document.contents, key) ?? document.contents?.range[0]);
-  if (records === null) return { ...flatten(tree, { first, lineOf }), notes };
+  if (wrapped === null) return { ...flatten(tree, { first, lineOf }), notes };
+  const { records, nulls } = splitNulls(wrapped);
   const pairs = records.map((record) => locatedPair(record, () => lineOf(`data/${String(record["key"])}`)));
-  return { pairs, nulls: [], partial: wrappedGap(object, first) };
+  return { pairs, nulls, partial: wrappedGap(object, first) };
 }
 
 const quoteHint = "put single quotes around a value with special characters";

@@ -133,6 +133,24 @@ test("a slash in a nested name is no nesting, and a later layer still overrides 
     expect(await keysAfter("r: {a/v2: 1}", "r: null", "r/b: 3")).toBe("r/b=3");
   }));
 
+test("a null in the data of a ConfigMap or a Secret removes its key", () =>
+  inTempDirectory(async (directory) => {
+    using spool = new ValueSpool(bunRuntime);
+    save(join(directory, "base.yaml"), "fruit: apple\nflower: tulip\n");
+    for (const [kind, field] of [
+      ["ConfigMap", "data"],
+      ["ConfigMap", "binaryData"],
+      ["Secret", "stringData"],
+    ])
+      for (const format of ["yaml", "json"]) {
+        const files = ["base.yaml", `patch.${format}`].map((name) => join(directory, name));
+        save(files[1], formats[format].text({ apiVersion: "v1", kind, [field]: { fruit: null } }));
+        const { layers, merged } = await readInputs({ files, prefix: "" }, { output: { note() {} } }, spool);
+        const keys = layers.flatMap((layer) => merged.pairsOf(layer).map(({ command }) => Buffer.from(command.key)));
+        expect([kind, field, format, keys.join()]).toEqual([kind, field, format, "flower"]);
+      }
+  }));
+
 test("a key that is both a value and a parent, as in a dump, is overridden only by its own name", () => {
   const keysAfter = (...inputs: readonly (readonly string[])[]): string => {
     const layers = inputs.map((keys) => ({
@@ -146,6 +164,8 @@ test("a key that is both a value and a parent, as in a dump, is overridden only 
   expect(keysAfter(["a/b", "a"], ["a"])).toBe("a/b a");
   expect(keysAfter(["a/old"], ["a/b", "a"])).toBe("a/b a");
   expect(keysAfter(["a"], ["a/b", "a"])).toBe("a/b a");
+  expect(keysAfter(["a/b", "a/old"], ["a/b", "a"])).toBe("a/b a");
+  expect(keysAfter(["a/b/c"], ["a/b/c", "a/b", "a"])).toBe("a/b/c a/b a");
 });
 
 test("the tree of a merge grows with the number of names, however many slashes they have", () => {
