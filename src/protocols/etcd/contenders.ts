@@ -5,10 +5,13 @@
  * That deletion can be delayed until the client has called again with the same lease, and holds the lock. A call that finds
  * its key therefore writes it again, and a deletion applies only to the version that its own call has written. Such a
  * call may also share its key with an earlier call that still waits, so it leaves only if its client cancels it.
+ *
+ * A write of another value may be no call, but a `Proclaim` or a put. A call that leaves then deletes the key unless it is the
+ * oldest, and a later call that has brought the other value joins the queue again.
  */
 import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { successor } from "../../lib/key_order.ts";
+import { compareBytes, successor } from "../../lib/key_order.ts";
 import { mark } from "../../lib/simulation.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
@@ -62,6 +65,10 @@ export interface Waiter {
 interface Joined extends Waiter {
   /** Whether this call created the key. */
   readonly isNew: boolean;
+  /** The value that this call has written. */
+  readonly value: Uint8Array;
+  /** Whether the key had another value. */
+  readonly hasReplacedValue: boolean;
 }
 
 /** The waiting calls of one etcd port. */
@@ -119,6 +126,7 @@ async function contend(
     const isAbandoned = turn === "waiting" || liveness.isDisconnected;
     if (waiter.isNew ? isAbandoned : isCancelled()) await leave(context, waiter, query);
   }
+  if (turn === "lost" && waiter.hasReplacedValue) return contend(call, contender, { liveness, isCancelled });
   return turn === "held" && !liveness.isDisconnected ? waiter : null;
 }
 
@@ -134,7 +142,7 @@ async function enqueue(context: EtcdContext, contender: Contender, liveness: Cli
     const created = await store.runOnce((writer) => writePut(writer, { ...put, ifRevision: 0 }));
     if (created.status !== "preconditionFailed") {
       const { revision } = done(created);
-      return { key, lease, revision, modRevision: revision, isNew: true };
+      return { key, lease, revision, modRevision: revision, isNew: true, value: put.value, hasReplacedValue: false };
     }
     const { state } = await readKey(store, key);
     if (liveness.isDisconnected) return null; // the key may be that of a retry
@@ -144,10 +152,19 @@ async function enqueue(context: EtcdContext, contender: Contender, liveness: Cli
       value === null && state.value.length > 0
         ? ({ target: "mod_revision", operand: state.modRevision } as const)
         : ({ target: "create_revision", operand: state.createRevision } as const);
-    const then = written(writePut, { ...put, value: value ?? state.value, ifRevision: null });
+    const newValue = value ?? state.value;
+    const then = written(writePut, { ...put, value: newValue, ifRevision: null });
     const rewritten = await runIf(store, [{ key, relation: "=", ...condition }], then);
     if (rewritten === null) continue;
-    return { key, lease, revision: state.createRevision, modRevision: rewritten, isNew: false };
+    return {
+      key,
+      lease,
+      revision: state.createRevision,
+      modRevision: rewritten,
+      isNew: false,
+      value: newValue,
+      hasReplacedValue: compareBytes(newValue, state.value) !== 0,
+    };
   }
 }
 
@@ -207,15 +224,17 @@ async function leave({ store, service }: EtcdContext, waiter: Joined, query: Tur
   }
 }
 
-async function deleteKey(store: StoreAccess, { key, modRevision, isNew }: Joined, query: TurnQuery): Promise<void> {
-  const isUnchanged = { key, target: "mod_revision", relation: "=", operand: modRevision } as const;
+async function deleteKey(store: StoreAccess, waiter: Joined, query: TurnQuery): Promise<void> {
+  const { key, modRevision, isNew } = waiter;
+  const writtenAt = (operand: number): Comparison => ({ key, target: "mod_revision", relation: "=", operand });
   const remove = written(writeDelete, { key, ifRevision: null });
-  if (isNew) {
-    await runIf(store, [isUnchanged], remove);
-    return;
-  }
-  // An earlier call may hold the lock with this key, but not while an older key exists.
-  while ((await readKey(store, key)).state?.modRevision === modRevision) {
+  if (isNew && (await runIf(store, [writtenAt(modRevision)], remove)) !== null) return;
+  // Another call may hold the lock with this key, but not while an older key exists.
+  for (;;) {
+    const { state } = await readKey(store, key);
+    if (state?.createRevision !== waiter.revision) return;
+    const isOfRetry = state.modRevision !== modRevision && compareBytes(state.value, waiter.value) === 0;
+    if (isOfRetry) return;
     const before = await predecessorOf(store, query);
     if (before === null) return;
     const waits = {
@@ -224,7 +243,7 @@ async function deleteKey(store: StoreAccess, { key, modRevision, isNew }: Joined
       relation: "=",
       operand: before.create_revision,
     } as const;
-    if ((await runIf(store, [isUnchanged, waits], remove)) !== null) return;
+    if ((await runIf(store, [writtenAt(state.modRevision), waits], remove)) !== null) return;
   }
 }
 

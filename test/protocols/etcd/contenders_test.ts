@@ -174,6 +174,29 @@ test("the late deletion of a cancelled call does not end the lock of its retry",
     expect(await queued(other)).toBe("job/2=");
   }));
 
+test("a cancelled campaign deletes a key whose value has changed, and a campaign with that value keeps waiting", () =>
+  withEtcdCluster(async (client, { follower, world, newSession }) => {
+    const campaign = (lease: number, value: string) => ({ name: bytes("job"), lease, value: bytes(value) });
+    const cancelAfter = async (interfere: () => unknown): Promise<void> => {
+      const call = newSession().open(follower, "Election/Campaign", Infinity, { onMessage() {}, onEnd() {} });
+      call.send(campaign(2, "first"));
+      await world.sleep(500);
+      interfere();
+      await world.sleep(500);
+      call.cancel();
+      await world.sleep(500);
+    };
+    await lock(client, await grant(client, 1));
+    await grant(client, 2);
+    await cancelAfter(() => client.invoke("KV/Put", { key: bytes("job/2"), value: bytes("proclaimed"), lease: 2 }));
+    expect(await queued(client)).toBe("job/1=");
+    let elected;
+    await cancelAfter(() => (elected = client.invoke("Election/Campaign", campaign(2, "second"))));
+    expect(await queued(client)).toBe("job/1= job/2=second");
+    await client.invoke("Lock/Unlock", { key: bytes("job/1") });
+    expect(text((await elected).leader.key)).toBe("job/2");
+  }));
+
 test("a cancelled call that is still on its way does not touch the key of its retry", () =>
   withEtcdCluster(async (client, { clients, cluster, leader, follower, world, newSession }) => {
     const other = clients[leader.id - 1];
