@@ -366,6 +366,22 @@ test("a folder of nulls comes back in a union whose other branch expects a value
     for (const form of [schema, undeclared(schema)]) expect(await get(client, form)).toEqual(value);
   }));
 
+test("a required folder without keys is empty, unless the schema needs a member or only coerces it", () =>
+  withClient(async (client) => {
+    await applyFile(client, "{workers: 4, sentry: {dsn: null}}");
+    const withSentry = (sentry: z.ZodType) => z.object({ workers: number, sentry });
+    for (const sentry of [z.object({ dsn: text.nullish() }), z.object({ dsn: text.optional() }), z.record(text, text)])
+      for (const schema of formsOf(withSentry(sentry)))
+        expect(await get(client, schema)).toEqual({ workers: 4, sentry: {} });
+    const nested = z.object({ tls: z.object({ ca: text.nullish() }) });
+    expect(await get(client, withSentry(nested))).toEqual({ workers: 4, sentry: { tls: {} } });
+    for (const schema of formsOf(withSentry(z.object({ dsn: text.nullable().default(null) }))))
+      expect(await get(client, schema)).toEqual({ workers: 4, sentry: { dsn: null } });
+    const coercing = z.preprocess((value) => (value ? JSON.stringify(value) : value), text);
+    for (const schema of [z.object({ dsn: text }), coercing].map(withSentry).flatMap(formsOf))
+      expect((await rejection(get(client, schema))).message).toContain("app/sentry");
+  }));
+
 test("the values of a TOML file come back", () =>
   withClient(async (client) => {
     await applyFile(client, 'ratio = 1.0\nat = 2027-01-05T10:00:00Z\n[db]\npin = "0042"', readToml);
@@ -382,7 +398,7 @@ const invalidFiles: readonly (readonly [string, Schema, string])[] = [
   ["{ports: [1, x]}", all(z.array(z.number("no number"))), "app/ports: 1: no number"],
   ["{min: 10, max: 9}", ordered, "app/: min exceeds max"],
   ["{a: 1}", z.object({ size: z.coerce.number("missing") }), "app/size: missing"],
-  ["{a: 1}", z.object({ db: z.record(text, text, "missing") }), "app/db: missing"],
+  ["{a: 1}", z.object({ db: z.object({ host: z.string("missing") }) }), "app/db/host: missing"],
   ["{db: x}", z.object({ db: z.object({ host: text.optional() }, "no folder") }), "app/db: no folder"],
   ["{size: {x: 1}}", z.object({ size: z.number("no number").default(1) }), "app/size: no number"],
   ["{url: hunter2}", all(text.transform((url) => new URL(url))), "app/: the schema threw TypeError"],

@@ -14,6 +14,8 @@ export interface Validator<Output> {
   readonly validate: Schema<unknown, Output>["~standard"]["validate"];
   /** Lets other work run between two validations. A rejection ends the search. */
   readonly beforeRound: () => Promise<void>;
+  /** Whether a folder without keys may be empty. Otherwise it must have a member that the schema requires to be null. */
+  readonly allowsEmptyFolders?: boolean;
 }
 
 /** How a reading has failed. */
@@ -146,7 +148,10 @@ export class ReadingSearch<Output> {
     const accidents = partsBelow(this.root).filter((part) => {
       const { chosen, readings } = part;
       if (chosen === readings[0] || !(chosen.isRare || this.hasFailedConstraint(part))) return false;
-      if (chosen.isRare && chosen.members !== null) return !partsBelow(part).some((one) => one.chosen.value === null);
+      if (chosen.isRare && chosen.members !== null) {
+        const isEmpty = this.validator.allowsEmptyFolders === true && isKept(part, output);
+        return !isEmpty && !partsBelow(part).some((one) => one.chosen.value === null);
+      }
       return outputOf(part, output) !== undefined && !isKept(part, output);
     });
     return accidents.filter((part) => this.replace(part, { typeIssues: Infinity, wording: "" })).length > 0;
