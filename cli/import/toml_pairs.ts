@@ -1,7 +1,7 @@
 /** Reads TOML. Numbers are normalized, and dates keep their precision. */
 import { parse, TomlDate, TomlError } from "smol-toml";
 import { badLine } from "./pair.ts";
-import { flatten, Literal, type FlatDocument } from "./tree.ts";
+import { checkDepth, flatten, Literal, type FlatDocument } from "./tree.ts";
 import { linesOfKeys } from "../config/toml_lines.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { summaryOf } from "../../src/runtime/library_errors.ts";
@@ -51,7 +51,8 @@ function withInvalidDatesMarked(text: string): string {
     .replace(/(?<![\d:])24(?=:00)/g, "94");
 }
 
-function withLiterals(value: unknown, timeText: (date: Date) => string): unknown {
+function withLiterals(value: unknown, timeText: (date: Date) => string, depth = 0): unknown {
+  checkDepth(depth);
   if (value instanceof Date) return new Literal(timeText(value));
   if (typeof value === "bigint") return new Literal(String(value));
   if (typeof value === "number")
@@ -61,8 +62,8 @@ function withLiterals(value: unknown, timeText: (date: Date) => string): unknown
         .replace("Infinity", "inf")
         .toLowerCase(),
     );
-  if (Array.isArray(value)) return value.map((element) => withLiterals(element, timeText));
+  if (Array.isArray(value)) return value.map((element) => withLiterals(element, timeText, depth + 1));
   return isRecord(value)
-    ? new Map(Object.entries(value).map(([name, member]) => [name, withLiterals(member, timeText)]))
+    ? new Map(Object.entries(value).map(([name, member]) => [name, withLiterals(member, timeText, depth + 1)]))
     : value;
 }

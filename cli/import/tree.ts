@@ -81,8 +81,13 @@ export function badDocument(reason: string): ProaError {
   return new ProaError("USAGE", `Cannot import the document: ${reason}`, { hint: "see proa help kv import" });
 }
 
-function membersOf(value: unknown, depth: number): Members | null {
+/** Ends a recursion before the stack does. Throws USAGE. */
+export function checkDepth(depth: number): void {
   if (depth > 10 * depthMax) throw badDocument("it is nested too deeply");
+}
+
+function membersOf(value: unknown, depth: number): Members | null {
+  checkDepth(depth);
   if (value instanceof Map)
     return [...(value as Map<unknown, unknown>)].map(([name, member]) => [valueText(name), member]);
   if (typeof value !== "object" || value === null) return null;

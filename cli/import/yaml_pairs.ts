@@ -10,6 +10,7 @@ import {
   type Document,
   type Node,
   type YAMLError,
+  type Alias,
 } from "yaml";
 import { LineNotes } from "./line_notes.ts";
 import { splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
@@ -29,10 +30,11 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   const [issue] = [...document.errors, ...document.warnings];
   if (issue !== undefined) throw invalidYaml(lineAt(issue.pos[0]), issue);
   const first = lineAt(document.contents?.range[0]);
-  checkYamlSize(document.contents, aliasTargets(document, lineAt));
+  const targets = aliasTargets(document, lineAt);
+  checkYamlSize(document.contents, targets);
   const notes = dialectNotes(document, lineAt);
   keepLiterals(document, lineAt);
-  const tree = resolveDocument(document);
+  const tree = resolveDocument(document, targets);
   const isWrapped =
     unwraps && document.has("apiVersion") && /^(?:ConfigMap|Secret|List)$/.test(String(document.get("kind")));
   const object = isWrapped ? (JSON.parse(valueText(tree)) as Record<string, unknown>) : {};
@@ -106,7 +108,7 @@ function objectName(document: Document): string {
 }
 
 /** The node of each alias. Rejects invalid aliases and merges, which the parser reports without a position. */
-function aliasTargets(document: Document, lineAt: (offset?: number) => number): ReadonlyMap<unknown, Node> {
+function aliasTargets(document: Document, lineAt: (offset?: number) => number): ReadonlyMap<Alias, Node> {
   const anchors = new Map<string, Node>();
   const merges: Node[] = [];
   const targets = new Map<unknown, Node>();
@@ -133,7 +135,7 @@ function aliasTargets(document: Document, lineAt: (offset?: number) => number): 
     if (!(isSeq(source) ? source.items : [source]).every((item) => isMap(targets.get(item) ?? item)))
       throw badLine(lineAt(merge.range?.[0]), "<< merges only mappings");
   }
-  return targets;
+  return targets as ReadonlyMap<Alias, Node>;
 }
 
 /** Where the last entry that gives `key` begins; null if the key comes from an alias. */
@@ -200,10 +202,16 @@ function keepLiterals(document: Document, lineAt: (offset?: number) => number): 
   });
 }
 
-function resolveDocument(document: Document): unknown {
+/** The size of the document has been checked, so the parser's own estimate of its aliases is turned off. */
+function resolveDocument(document: Document, targets: ReadonlyMap<Alias, Node>): unknown {
+  // The parser would search all earlier anchors and aliases for each alias, which takes quadratic time.
+  for (const [alias, target] of targets) {
+    const resolve = alias.resolve.bind(alias);
+    alias.resolve = (_document, context) => resolve(document, context && { ...context, aliasResolveCache: [target] });
+  }
   try {
-    return document.toJS({ mapAsMap: true, maxAliasCount: 10_000 });
+    return document.toJS({ mapAsMap: true, maxAliasCount: -1 });
   } catch (error) {
-    throw badDocument(error instanceof Error ? error.message : String(error)); // too many aliases
+    throw badDocument(error instanceof Error ? error.message : String(error));
   }
 }

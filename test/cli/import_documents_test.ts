@@ -149,7 +149,19 @@ test("a document is rejected if its aliases or nested names expand beyond the li
   }
 });
 
+test("only the documented limit applies to aliases, however many there are and however they are nested", async () => {
+  const level = (name: string, inner: string): string =>
+    `${name}: &${name}\n${repeated(30, (at) => `  k${at}: *${inner}`)}\n`;
+  const nested = `a: &a {cpu: 1}\n${level("b", "a")}${level("c", "b")}${level("d", "c")}`;
+  expect((await importedFrom(nested)).length).toBe(2 + 30 + 30 ** 2 + 30 ** 3);
+  expect((await importedFrom(`a: &a 1\n${repeated(10_500, (at) => `k${at}: *a`)}`)).length).toBe(10_502);
+});
+
 test("aliases may expand a document beyond the limit of its text", async () => {
   const content = `text: &t ${"x".repeat(1_000_000)}\n${repeated(34, (at) => `s${at}: *t`)}`;
   expect((await importedFrom(content)).length).toBe(36);
+});
+
+test("a TOML name of very many parts is rejected as nested too deeply", async () => {
+  expect(await importedFrom(`a${".a".repeat(10_000)} = 1`, "toml")).toContain("nested too deeply");
 });
