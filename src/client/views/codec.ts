@@ -5,6 +5,7 @@ import { isError } from "../../lib/system_errors.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
+import { quotedValuesOf, withoutValues } from "./quoted_values.ts";
 
 /** The part of the Standard Schema interface that proa uses. Schemas of zod, Valibot and ArkType implement it. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -114,7 +115,8 @@ function convert<T>(key: Uint8Array, conversion: () => T): T {
 
 function issueText(issue: SchemaIssue): string {
   const names = namesOf(issue);
-  return names.length === 0 ? issue.message : `${names.join(".")}: ${issue.message}`;
+  const message = withoutValues(issue.message, quotedValuesOf(issue));
+  return names.length === 0 ? message : `${names.join(".")}: ${message}`;
 }
 
 /** The path of an issue, whose segments some libraries wrap in objects. */

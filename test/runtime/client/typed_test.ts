@@ -4,6 +4,8 @@ import { z } from "zod";
 import { connectFromEnv, type Client } from "../../../src/mod.ts";
 import { enableUsers, passwords } from "../../service/users.ts";
 import { withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { rejection } from "../../helpers/errors.ts";
 
 /** Two clients, connected by the CLI's variables, of a cluster with users. */
 function withClients(user: "root" | "writer", use: (client: Client, other: Client) => Promise<void>): Promise<void> {
@@ -192,4 +194,14 @@ test("waitFor and mirror follow a prefix, and end with their signal", () =>
     const ends = Promise.all([unmet, states.next()].map(failure));
     abort.abort(new Error("enough"));
     expect(await ends).toEqual(["Error: enough", "Error: enough"]);
+  }));
+
+test("an error hides the value that a schema's message quotes", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const issue = { message: 'Expected number but received "hunter2"', received: '"hunter2"' }; // as in Valibot
+    const view = client.json({ "~standard": { validate: () => ({ issues: [issue] }) } });
+    await client.put("pin", '"hunter2"');
+    expect((await rejection(view.get("pin"))).message).toBe(
+      "Invalid value of pin: Expected number but received [secret]",
+    );
   }));

@@ -4,9 +4,9 @@
  */
 import { isRecord } from "../../../lib/json.ts";
 import { displayKey } from "../../../lib/key_text.ts";
-import { secretMark } from "../../../lib/secrets.ts";
 import { bytesOf } from "../../keys/key_value.ts";
 import { type SchemaIssue, namesOf, ValidationError } from "../codec.ts";
+import { distinctiveLengthMin, quotedValuesOf, withoutValues } from "../quoted_values.ts";
 import { addMissingPart, type Part, partsBelow } from "./parts.ts";
 
 /** The result of one validation. */
@@ -29,9 +29,6 @@ export interface Finding {
 interface DetailedIssue extends SchemaIssue {
   readonly code?: unknown;
   readonly kind?: unknown;
-  /** The value, as the message quotes it. */
-  readonly received?: unknown;
-  readonly actual?: unknown;
   /** In Valibot: the type that the schema wants, and the value or name that it has checked. */
   readonly expected?: unknown;
   readonly input?: unknown;
@@ -92,18 +89,13 @@ function isIssue(value: unknown): value is DetailedIssue {
 }
 
 const listedIssuesMax = 10;
-/** A shorter value, such as 8, appears in the messages about other keys by coincidence. Characters. */
-const distinctiveLengthMin = 4;
-/** Libraries also put the name of a type where they quote a value. */
-const typeNames = /^(?:an? )?(?:undefined|missing|null|nan|string|number|boolean|bigint|object|array|date)$/i;
 
 /** The error has the key of the first finding, and names the keys of the others. */
 export function errorOf(findings: readonly Finding[], root: Part): ValidationError {
   // A refinement can quote any value of the object.
   const distinctive = textsOf(root).filter((text) => text.length >= distinctiveLengthMin);
   const lines = findings.slice(0, listedIssuesMax).map(({ issue, part, isConstraint }, at) => {
-    const quoted = [issue.received, issue.actual].filter((text) => typeof text === "string");
-    const values = [...quoted.filter((text) => !typeNames.test(text)), ...textsOf(part)];
+    const values = [...quotedValuesOf(issue), ...textsOf(part)];
     return [
       ...(at > 0 ? [displayKey(bytesOf(part.key))] : []),
       ...(part.jsonPath?.length ? [part.jsonPath.join(".")] : []),
@@ -120,21 +112,5 @@ function textsOf(part: Part): readonly string[] {
   return values.flatMap((value) => {
     if (typeof value === "string") return [value, JSON.stringify(value).slice(1, -1)];
     return typeof value === "number" || typeof value === "boolean" ? String(value) : [];
-  });
-}
-
-function withoutValues(text: string, values: readonly string[]): string {
-  const isHidden = new Uint8Array(text.length);
-  const isInWord = (at: number): boolean => /\w/.test(text.charAt(at));
-  for (const value of new Set(values)) {
-    if (value.trim() === "") continue;
-    for (let at = text.indexOf(value); at !== -1; at = text.indexOf(value, at + value.length)) {
-      const end = at + value.length;
-      if (value.length >= distinctiveLengthMin || !(isInWord(at - 1) || isInWord(end))) isHidden.fill(1, at, end);
-    }
-  }
-  return text.replace(/[^]/g, (character, at: number) => {
-    if (isHidden[at] === 0) return character;
-    return isHidden[at - 1] === 1 ? "" : secretMark;
   });
 }
