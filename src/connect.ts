@@ -32,7 +32,7 @@ export type {
 } from "./client/calls.ts";
 export type { Admin, MemberChangeOptions, MemberReference, SpaceVoters } from "./client/admin.ts";
 export type { Conflict } from "./client/apply/conflicts.ts";
-export type { ApplyConflict, ApplyOptions, ApplyResult } from "./client/apply/from_object.ts";
+export type { ApplyConflict, ApplyOptions, ApplyResult, HotfixOptions } from "./client/apply/from_object.ts";
 export type { UndoOptions } from "./client/apply/undo.ts";
 export type { Json as ApiJson } from "./api/types.ts";
 export type { NodeReport } from "./api/node_status.ts";

@@ -14,7 +14,7 @@ export type AnnotationOptions = MessageOptions & { readonly [asDeployment]?: boo
 
 /** Throws if the message is invalid. A `message` that is no string is a field of the program's own. */
 export function annotationIn(options: AnnotationOptions): Annotation | null {
-  const message = typeof options.message === "string" ? options.message : undefined;
+  const message = typeof options.message === "string" && options.message !== "" ? options.message : undefined;
   if (message !== undefined) requireValid(validateMessage(message));
   return annotationOf(message, options[asDeployment] === true);
 }

@@ -64,18 +64,19 @@ export interface CallOptions {
 export interface RepeatOptions {
   /**
    * The `requestId` of an `UnknownOutcomeError`, or a new id (docs/reference/http.md#exactly-once). Calls with the same id and
-   * arguments take effect at most once, and each reports the result.
+   * arguments take effect at most once, and each reports the result. Any other value counts as a field of your own, and is ignored.
    */
-  readonly requestId?: string | undefined;
+  readonly requestId?: string | number | null | undefined;
 }
 
 /** The option that says why a write is made. */
 export interface MessageOptions {
   /**
-   * A text of 1 to 512 bytes, such as a commit or a ticket. The history shows it beside the author, to everyone who may read a
-   * key of the revision. Rejects with `UPGRADE_NEEDED` until the cluster is upgraded to 0.7.0.
+   * A text of up to 512 bytes, such as a commit or a ticket. The history shows it beside the author, to everyone who may read a
+   * key of the revision. Rejects with `UPGRADE_NEEDED` until the cluster is upgraded to 0.7.0. An empty text is no message,
+   * and an object counts as a field of your own.
    */
-  readonly message?: string | undefined;
+  readonly message?: string | object | null | undefined;
 }
 
 /** The options of a read. */

@@ -72,7 +72,13 @@ import {
 import { type OptionCheck, optionCheckOf } from "./options.ts";
 import { runAnnotated } from "./annotations.ts";
 import { underRequestId } from "./repeats.ts";
-import { type ApplyConflict, applyObject, type ApplyOptions, type ApplyResult } from "./apply/from_object.ts";
+import {
+  type ApplyConflict,
+  applyObject,
+  type ApplyOptions,
+  type ApplyResult,
+  type HotfixOptions,
+} from "./apply/from_object.ts";
 import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
@@ -259,7 +265,7 @@ export class Client {
     values: object,
     options?: ApplyOptions & { ifRevision?: undefined; failOnHotfix?: false },
   ): Promise<ApplyResult>;
-  apply(prefix: string, values: object, options: ApplyOptions): Promise<ApplyResult | ApplyConflict>;
+  apply(prefix: string, values: object, options: ApplyOptions & HotfixOptions): Promise<ApplyResult | ApplyConflict>;
   apply(prefix: string, values: object, options: ApplyOptions = {}): Promise<ApplyResult | ApplyConflict> {
     return applyObject({ client: this, clock: this.clock }, prefix, values, options);
   }

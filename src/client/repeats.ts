@@ -4,9 +4,13 @@ import { keyBytes, parseRequestId, type RequestId } from "../wire/mod.ts";
 import type { RepeatOptions } from "./calls.ts";
 import { type Operation, operationWith } from "./operation.ts";
 
+/** No log reaches this index. A program's own id often begins with a larger number: the time in milliseconds. */
+const indexMax = 1e12;
+
 /** Null if the options have no id. A value of another form is a field of the program's own. */
-export function requestIdOf({ requestId }: RepeatOptions): RequestId | null {
-  return typeof requestId === "string" ? parseRequestId(requestId) : null;
+export function requestIdOf({ requestId }: { readonly requestId?: unknown }): RequestId | null {
+  const id = typeof requestId === "string" ? parseRequestId(requestId) : null;
+  return id !== null && id.born < indexMax ? id : null;
 }
 
 /** `operation` under the request id of `options`, if they have one. */

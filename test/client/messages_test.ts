@@ -97,7 +97,6 @@ test("a call rejects an invalid message, and warns if it cannot record one", () 
     const warnings = [];
     using _restore = { [Symbol.dispose]: () => (console.warn = warn) };
     console.warn = (text) => warnings.push(text);
-    expect((await rejection(client.put("k", "1", { message: "" }))).code).toBe("INVALID_REQUEST");
     expect((await rejection(client.delete("k", { message: "é".repeat(257) }))).code).toBe("TOO_LARGE");
     await client.put("k", "1", { message: { id: 7 } });
     await client.incr("k", 1, { message: "counted" });

@@ -257,6 +257,30 @@ test("every membership change only plans with dryRun, as with plan", () =>
     }
   }));
 
+test("an undo accepts the options of its apply, and values that ask for nothing are ignored", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const options = { author: "ada", message: "" };
+    await client.put("app/a", "1", { ...options, dryRun: "false" });
+    await (await client.apply("app/", { a: 2 }, options)).undo(options);
+    expect(await client.get("app/a")).toMatchObject({ text: "1", version: 3 });
+  }));
+
+test("an option counts also as a getter of a class, and a method of that name does not", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    class Preview {
+      get dryRun(): boolean {
+        return true;
+      }
+    }
+    class Job {
+      plan(): void {}
+      wait(): void {}
+    }
+    await client.put("a", "1", new Job());
+    expect((await rejection(client.deleteRange({ prefix: "a" }, new Preview()))).message).toContain("dryRun");
+    expect(await client.get("a")).not.toBeNull();
+  }));
+
 test("an option in the wrong argument is rejected", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const { admin } = client;
@@ -299,7 +323,7 @@ test("a field that may be the program's own, or meant for another call, is ignor
     const [warn, warnings] = [console.warn, []];
     console.warn = (text) => warnings.push(text);
     try {
-      for (const requestId of ["0b0e4c0e-8f5d-4c57-9d1c-3f4b6a7e2a10", 17]) {
+      for (const requestId of ["0b0e4c0e-8f5d-4c57-9d1c-3f4b6a7e2a10", 17, "1799170000000-k3j2h1x9"]) {
         const request = { requestId, context: "checkout" };
         await client.put("a", "1", request);
         await client.incr("a", 1, request);
@@ -312,7 +336,7 @@ test("a field that may be the program's own, or meant for another call, is ignor
     } finally {
       console.warn = warn;
     }
-    expect(await client.get("a")).toMatchObject({ version: 4 });
+    expect(await client.get("a")).toMatchObject({ version: 6 });
     expect(warnings.map((text) => /the \w+ (\w+)/.exec(text)[1])).toEqual([
       "requestId",
       "context",

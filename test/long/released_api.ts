@@ -15,6 +15,18 @@ const releases: readonly Release[] = runsAllSetups ? allReleases : [latestReleas
 /** `Client.run` takes an encoder for the wire protocol. No release exported its type or a function that creates one. */
 const renamedInternalField = /\.run\(operation\)\.(doing: was removed|operationName: is now required)$/;
 
+/** A new option can change which overload a call selects, or collide with a field of the program. This compiles with 0.6.0. */
+const passedOptions = `
+import type { ApplyOptions, Client } from "proa";
+type Context = { signal: AbortSignal; message: { body: string }; requestId: number | null };
+export async function deploy(client: Client, options: Omit<ApplyOptions, "ifRevision">, context: Context) {
+  await (await client.apply("app/", { a: 1 }, options)).undo(context);
+  await (await client.prefix("app/").apply({ a: "1" }, options)).undo();
+  await Promise.all([client.put("a", "1", context), client.delete("a", context), client.incr("n", 1, context)]);
+  await client.update("a", () => "1", context);
+}
+`;
+
 /** The released examples compile with the package in `dist/npm`, and no released declaration has disappeared or narrowed. */
 export function expectReleasedApi(): Promise<void> {
   const current = declarationPaths(Object.entries(sourceOfEntry), join(root, "dist", "npm"));
@@ -53,6 +65,8 @@ async function expectExamplesToCompile(directory: string, declarations: Readonly
     }),
     ...filesIn(join(releasedFiles(release), "examples")).filter((path) => path.endsWith(".ts")),
   ]);
+  files.push(join(directory, "passed_options.ts"));
+  writeFileSync(join(directory, "passed_options.ts"), passedOptions);
   expect(files.length).toBeGreaterThan(11 * releases.length);
   const paths = Object.fromEntries([...declarations].map(([entry, path]) => [entry, [path]]));
   // The guides use JavaScript, which was not written for the additional checks of this project.

@@ -14,6 +14,7 @@ import {
   type ApplyConflict,
   type ApplyOptions,
   type ApplyResult,
+  type HotfixOptions,
   membersOf,
 } from "../apply/from_object.ts";
 import { lacksSeparator } from "../apply/plan.ts";
@@ -153,7 +154,7 @@ export class View<Output, Input = Output> {
     values: Values<Input>,
     options?: ApplyOptions & { ifRevision?: undefined; failOnHotfix?: false },
   ): Promise<ApplyResult>;
-  apply(values: Values<Input>, options: ApplyOptions): Promise<ApplyResult | ApplyConflict>;
+  apply(values: Values<Input>, options: ApplyOptions & HotfixOptions): Promise<ApplyResult | ApplyConflict>;
   async apply(values: Values<Input>, options: ApplyOptions = {}): Promise<ApplyResult | ApplyConflict> {
     const members = membersOf(values);
     if (members === null) throw wrongType("values", "an object or a Map", values);

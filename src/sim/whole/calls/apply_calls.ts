@@ -1,5 +1,5 @@
 /** Applies of the library, which must take effect in one revision and on exactly the state before it (U27). */
-import type { ApplyConflict, ApplyOptions, ApplyResult } from "../../../client/apply/from_object.ts";
+import type { ApplyConflict, ApplyOptions, ApplyResult, HotfixOptions } from "../../../client/apply/from_object.ts";
 import { utf8Text } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
 import { annotationOf, keyBytes } from "../../../wire/mod.ts";
@@ -20,7 +20,7 @@ interface Apply {
   readonly draw: Draws;
   readonly span: KeySpan;
   readonly wanted: ReadonlyMap<string, NamedValue>;
-  readonly options: ApplyOptions;
+  readonly options: ApplyOptions & HotfixOptions & { readonly message?: string | undefined };
   /** Null until the call has returned. It tells the model which of several permitted outcomes to expect. */
   result: ApplyResult | ApplyConflict | null;
 }
