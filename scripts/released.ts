@@ -10,10 +10,10 @@ import { availableParallelism } from "node:os";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { latestRelease } from "../test/helpers/released_build.ts";
-import { withCheckout } from "./released/checkout.ts";
+import { filesWithNewNodes, withCheckout, withNewNodes } from "./released/checkout.ts";
 import { exceptions } from "./released/exceptions.ts";
 import { blackBoxTests } from "./released/selection.ts";
-import { judge } from "./released/verdict.ts";
+import { judge, type Verdict } from "./released/verdict.ts";
 
 const { values, positionals: words } = parseArgs({ allowPositionals: true, options: { list: { type: "boolean" } } });
 /** As in the release's own `npm test`, because the tests mostly wait. */
@@ -38,7 +38,8 @@ async function runFiles(checkout: string, files: readonly string[]): Promise<num
   let passed = 0;
   const work = async (): Promise<void> => {
     for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-      const verdict = await judge(checkout, file, exceptions);
+      const judgeIn = (directory: string): Promise<Verdict> => judge(directory, file, exceptions);
+      const verdict = await (filesWithNewNodes.includes(file) ? withNewNodes(judgeIn) : judgeIn(checkout));
       const isOk = verdict.problems.length === 0;
       if (!isOk) console.log(verdict.output);
       console.log(`${isOk ? "ok    " : "FAILED"} ${file}: ${verdict.passed} passed`);

@@ -1,7 +1,7 @@
 /**
- * A new route, a new field of a response, a higher feature level or a further flag in a printed command breaks no program,
- * but some released tests expect exactly those of their release. These edits make those tests accept such additions. A
- * route or a field that is missing or has changed still fails.
+ * A new route, method, field or note, a higher feature level or a further flag in a printed command breaks no program, but
+ * some released tests expect exactly those of their release. These edits make those tests accept such additions. Anything
+ * that is missing or has changed still fails.
  */
 const jsonValue = String.raw`[\\w.-]+|"[^"]*"|\\[[^\\]]*\\]|\\{[^}]*\\}`;
 
@@ -24,7 +24,24 @@ export const toleratedAdditions = [
   },
   // A response may have fields that the released OpenAPI document lacks.
   { file: "test/helpers/json_schema.ts", find: "[`${where} is not described`]", replace: "[]" },
+  { file: "test/cli/apply_test.ts", find: "changes.at(-1)).toEqual(", replace: "changes.at(-1)).toMatchObject(" },
+  { file: "test/cli/apply_test.ts", find: "y} --json`))).toEqual({", replace: "y} --json`))).toMatchObject({" },
+  {
+    file: "test/long/reader.ts",
+    find: "withoutTimes(output)",
+    replace: String.raw`withoutTimes(output.replace(/,"source":"[^"]*"|,"hotfixes":.*(?=\}$)/gm, ""))`,
+  },
+  // A plan may have a further note.
+  { file: "test/cli/apply_test.ts", find: 'toStartWith("to apply this plan', replace: 'toContain("to apply this plan' },
+  // The library may have further methods.
+  {
+    file: "test/client/signals_test.ts",
+    find: '"view.statesOf",',
+    replace: '"view.statesOf view.object admin.changeMembers",',
+  },
   // A new cluster may have a higher feature level.
+  { file: "test/e2e/verbs.txt", find: "feature level 8 already", replace: "feature level … already" },
+  { file: "test/e2e/verbs.txt", find: '"before":8,"after":8', replace: '"before":…,"after":…' },
   { file: "test/e2e/transcript.ts", find: "=== supportedLevel", replace: ">= supportedLevel" },
   { file: "test/long/server/moves_test.ts", find: "=== supportedLevel", replace: ">= supportedLevel" },
   // A printed command may name its cluster and the space `default`.
@@ -33,6 +50,6 @@ export const toleratedAdditions = [
     find: "resolve({ status, stdout, stderr })",
     replace: `resolve({ status, stdout: stdout${withoutTarget}, stderr: stderr${withoutTarget} })`,
   },
-  { file: "test/long/reader.ts", find: "withoutTimes(output)", replace: `withoutTimes(output${withoutTarget})` },
+  { file: "test/long/reader.ts", find: "withoutTimes(output.", replace: `withoutTimes(output${withoutTarget}.` },
   { file: "test/e2e/transcript.ts", find: "return text.split(", replace: `return text${withoutTarget}.split(` },
 ];

@@ -38,18 +38,32 @@ const sharedModules = [
   "src/runtime/platform.ts",
 ];
 
+/** These tests start nodes in their own process on data of the executable, whose feature level may be newer. */
+export const filesWithNewNodes = ["test/e2e/provisioning_test.ts", "test/long/segment_crash_test.ts"];
+
+const nodeModules = ["src/server/store_node.ts", "src/runtime/bun.ts"];
+
 /** The released dashboard need not be built. */
 const pageModules = ["scripts/build_page.ts", "src/ui/bundle.ts"];
 
 /** Tests start nodes with these settings, and the new executable's Bun exits on a setting that it no longer has. */
 const engineModule = "src/runtime/bun_settings.ts";
 
-/** Except in the slow variants, these hosts would run the released nodes and commands in the test's process. */
-const hostsOnExecutable = {
-  file: "test/e2e/embedded_host.ts",
-  find: 'import { runsAllSetups } from "../helpers/all_setups.ts";',
-  replace: "const runsAllSetups = true;",
-};
+/** Edits of the fixtures, which change no expectation. */
+const fixtureEdits = [
+  {
+    // Except in the slow variants, these hosts would run the released commands in the test's process.
+    file: "test/e2e/embedded_host.ts",
+    find: 'import { runsAllSetups } from "../helpers/all_setups.ts";',
+    replace: "const runsAllSetups = true;",
+  },
+  {
+    // This helper reads the checkpoints of the new build, whose format may be newer.
+    file: "test/storage/crash_scenarios.ts",
+    find: '"../../src/store/mod.ts"',
+    replace: JSON.stringify(join(root, "src/store/mod.ts")),
+  },
+];
 
 /** Runs `use` with the directory of a new checkout, and removes it afterwards. */
 export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Promise<T> {
@@ -58,9 +72,9 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
     chmodSync(checkout, 0o755); // some tests run as another user
     execFileSync("git", ["clone", "--quiet", "--shared", "--no-checkout", root, checkout]);
     execFileSync("git", ["checkout", "--quiet", "--detach", latestRelease], { cwd: checkout });
-    for (const path of [...programModules, ...libraryModules, ...sharedModules, ...pageModules, engineModule])
-      forward(checkout, path);
-    for (const edit of [hostsOnExecutable, ...toleratedAdditions]) applyEdit(checkout, edit);
+    const forwarded = [programModules, libraryModules, sharedModules, pageModules, engineModule];
+    for (const path of forwarded.flat()) forward(checkout, path);
+    for (const edit of [...fixtureEdits, ...toleratedAdditions]) applyEdit(checkout, edit);
     // With the released lockfile, `npm test` would reinstall the packages of this clone.
     for (const path of ["package.json", "package-lock.json"]) copyFileSync(join(root, path), join(checkout, path));
     symlinkSync(join(root, "node_modules"), join(checkout, "node_modules"));
@@ -72,8 +86,16 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
   }
 }
 
+/** Like {@link withCheckout}, but the nodes that tests start in their own process are those of this clone too. */
+export function withNewNodes<T>(use: (checkout: string) => Promise<T>): Promise<T> {
+  return withCheckout((checkout) => {
+    for (const path of nodeModules) forward(checkout, path);
+    return use(checkout);
+  });
+}
+
 /** Replaces a released module by the module of this clone. */
-export function forward(checkout: string, path: string): void {
+function forward(checkout: string, path: string): void {
   writeFileSync(join(checkout, path), `export * from ${JSON.stringify(join(root, path))};\n`);
 }
 

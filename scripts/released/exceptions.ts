@@ -1,5 +1,5 @@
 /**
- * The tests of the newest release that expect a wrong result or a security hole, or that list everything the release had. Any
+ * The tests of the newest release that expect a wrong result or a security hole, or the former layout of the dashboard. Any
  * other difference from that release is a bug in this build. A new release begins with an empty table.
  */
 
@@ -13,21 +13,17 @@ export interface Exception {
   readonly runsOnlyCorrected?: boolean;
   /** The smallest change with which the test passes. `find` occurs exactly once in `path`, by default the test file. */
   readonly edits: readonly { readonly path?: string; readonly find: string; readonly replace: string }[];
-  /** The internal modules with which the test reads the files of the new build. They are replaced by the new modules. */
-  readonly forwards?: readonly string[] | undefined;
 }
 
 const quotedValue = "Errors of imports, waits and increments could quote a value.";
-const newNote = "Nothing was wrong. The test reads stderr together with stdout, and stderr has a new note or warning.";
+const splitRevert = "A revert that took several revisions did not say so to a script. It now warns on stderr.";
 
 export const exceptions: readonly Exception[] = [
   {
     file: "test/e2e/transcripts_test.ts",
     title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
-    corrects: `${quotedValue} The transcripts also name the newest feature level, and a note that was reworded.`,
+    corrects: `${quotedValue} The transcripts also have a note that was reworded.`,
     edits: [
-      { path: "test/e2e/verbs.txt", find: "feature level 8 already", replace: "feature level … already" },
-      { path: "test/e2e/verbs.txt", find: '"before":8,"after":8', replace: '"before":…,"after":…' },
       { path: "test/e2e/verbs.txt", find: 'integer: "many"', replace: "integer" },
       { path: "test/e2e/verbs.txt", find: "that use etcd, HTTP or proa up to 0.3.0", replace: "that use …" },
     ],
@@ -59,18 +55,6 @@ export const exceptions: readonly Exception[] = [
     edits: [{ find: 'the value was "old"', replace: "the key had another value" }],
   },
   {
-    file: "test/cli/members_test.ts",
-    title: "invalid arguments are rejected before any node is contacted",
-    corrects:
-      "A printed command acted on the cluster of the shell that it was pasted into. A hint now asks for the cluster's id.",
-    edits: [
-      {
-        find: '"hint: ");\n    }\n    expect(requests)',
-        replace: '"hint: ");\n    }\n    expect(requests.filter((each) => each !== "GET /livez"))',
-      },
-    ],
-  },
-  {
     file: "test/e2e/checklist_test.ts",
     title: "the advice about the CA covers a replaced host, and outlasts a restore with --init until --new-ca",
     corrects: "Hints suggested a rotation of the CA without an overlap.",
@@ -81,66 +65,39 @@ export const exceptions: readonly Exception[] = [
   },
   {
     file: "test/cli/apply_test.ts",
-    title: "a plan hides values and reports drift, and its apply prints an undo of one revision",
-    corrects: `${newNote} The JSON has new fields.`,
-    edits: [
-      { find: 'toStartWith("to apply this plan', replace: 'toContain("to apply this plan' },
-      { find: "changes.at(-1)).toEqual(", replace: "changes.at(-1)).toMatchObject(" },
-      { find: "y} --json`))).toEqual({", replace: "y} --json`))).toMatchObject({" },
-    ],
-  },
-  {
-    file: "test/cli/apply_test.ts",
     title: "an apply warns if its undo exceeds one request",
-    corrects: newNote,
+    corrects: splitRevert,
     edits: [{ find: 'toBe("restored 2 keys, deleted 0 rev=6', replace: 'toEndWith("restored 2 keys, deleted 0 rev=6' }],
   },
   {
     file: "test/e2e/keys_test.ts",
     title: "revert, edit, export and import handle the largest keys and values that the etcd API can store",
-    corrects: newNote,
-    edits: [
-      { find: "/^restored 3 keys.*\\n$/", replace: "/^restored 3 keys.*\\n$/m" },
-      {
-        find: 'dump.jsonl -q"), await proa(diff)]).toEqual(["", ""])',
-        replace: 'dump.jsonl -q"), await proa(diff)]).toEqual([expect.stringMatching(/^proa: warning: .*\\n$/), ""])',
-      },
-    ],
+    corrects: splitRevert,
+    edits: [{ find: "/^restored 3 keys.*\\n$/", replace: "/^restored 3 keys.*\\n$/m" }],
   },
   {
     file: "test/e2e/keys_test.ts",
     title: "the printed undo command restores all keys of a large delete",
-    corrects: newNote,
+    corrects: splitRevert,
     edits: [{ find: "toStartWith(`restored ${count + 1} keys`)", replace: "toContain(`restored ${count + 1} keys`)" }],
-  },
-  {
-    file: "test/client/signals_test.ts",
-    title: "the table has every method of the library",
-    corrects: "Nothing was wrong. The test lists all methods, and two are new.",
-    edits: [{ find: '"view.statesOf",', replace: '"view.statesOf view.object admin.changeMembers",' }],
-  },
-  {
-    file: "test/long/configuration_test.ts",
-    title: "configuration goes from a pull request to production and back",
-    corrects: "Nothing was wrong. The guide shows the whole JSON of an apply, which has new fields.",
-    edits: [
-      {
-        path: "test/long/reader.ts",
-        find: "withoutTimes(output.",
-        replace: String.raw`withoutTimes(output.replace(/,"source":"[^"]*"|,"hotfixes":.*(?=\}$)/gm, "").`,
-      },
-    ],
   },
   {
     file: "test/long/mixed_apply_test.ts",
     title: "a node of 0.5.0 replicates any apply, and as the leader refuses only large ones",
-    corrects: "Nothing was wrong. The test expects an empty stderr, and a revert of several revisions now warns there.",
+    corrects: splitRevert,
     edits: [
       {
         find: 'cluster.ok(..."kv revert --prefix large/ --rev 1 --until 2".split(" "))',
         replace: 'cluster.proa("kv revert --prefix large/ --rev 1 --until 2".split(" ")).then(({ stdout }) => stdout)',
       },
     ],
+  },
+  {
+    file: "test/long/segment_repair_test.ts",
+    title: "V6 a replica of app serves a lost value from a peer, and is repaired under writes",
+    corrects: "A fault of the test. Which segment its released node reports depends on the timing of the client.",
+    runsOnlyCorrected: true,
+    edits: [{ find: "JSON.stringify(found).includes(name) &&", replace: "found.events.length > 0 &&" }],
   },
   {
     file: "test/browser/ui_test.ts",

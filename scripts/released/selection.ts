@@ -16,6 +16,7 @@ const omitted = [
   /\/sim\//, // they mutate the sources and count on seeds, which hold for one build only
   /\/extended\/(?!runbook_test)/, // only the runbook follows procedures of the manual
   /\/long\/(released_|.*upgrade_test)/, // they concern still older releases, which the current tests cover
+  /\/loaded_modules_test/, // it inspects the modules inside the executable
   /\/generated\/operator_test/, // it parses the wording of hints, which any release may change
 ];
 

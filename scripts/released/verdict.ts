@@ -4,7 +4,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { text } from "node:stream/consumers";
 import { applyEdit } from "../mutants/plant.ts";
-import { forward, withCheckout } from "./checkout.ts";
+import { withCheckout } from "./checkout.ts";
 import type { Exception } from "./exceptions.ts";
 
 /** A test that spins in virtual time never reaches its own timeout. */
@@ -38,7 +38,6 @@ export async function judge(checkout: string, file: string, exceptions: readonly
   const { passed, problems, output } = await withCheckout(async (corrected) => {
     for (const { find, replace, path = file } of own.flatMap(({ edits }) => edits))
       applyEdit(corrected, { file: path, find, replace });
-    for (const path of own.flatMap(({ forwards = [] }) => forwards)) forward(corrected, path);
     return verdictOf(await runFile(corrected, file, [`--test-name-pattern=${patternOf(own)}`]), []);
   });
   const missed = problems.length === 0 && passed < own.length ? ["a test with an exception did not run"] : [];
