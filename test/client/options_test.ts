@@ -68,7 +68,7 @@ function writesOf({ client, applied, kept, lock, registration }) {
     update: [(o) => client.update("k/a", () => "2", o), [], named],
     incr: [(o) => client.incr("k/a", 1, o), ["requestId"], named],
     apply: [(o) => client.apply("k/", { a: "2" }, o), applyOptions, ["wait", "author"]],
-    undo: [(o) => applied.undo(o), [], [...ranged, "requestId"]],
+    undo: [(o) => applied.undo(o), [], [...ranged, "requestId", "author"]],
     lock: [(o) => client.lock("l", o), ["ttlMs"], locking],
     tryLock: [(o) => client.tryLock("l", o), ["ttlMs"], [...locking, "wait"]],
     oncePer: [(o) => client.oncePer("l", 60_000, ignore, o), ["ttlMs", "wait"], locking],
