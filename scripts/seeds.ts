@@ -12,7 +12,7 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { keyRoutes } from "../src/api/key_routes.ts";
 import { markNames } from "../src/lib/simulation.ts";
-import { libraryMethods } from "../src/sim/whole/library_methods.ts";
+import { libraryNames } from "../src/sim/whole/library_methods.ts";
 import { firstSeed } from "../test/helpers/seeds.ts";
 import { ciSeeds, SeedProcess } from "./seeds/seed_process.ts";
 
@@ -36,7 +36,7 @@ const failures: string[] = [];
 const missing = new Set([
   ...markNames.map((name) => `mark ${name}`),
   ...Object.keys(keyRoutes),
-  ...libraryMethods.map(({ name }) => `library ${name}`),
+  ...libraryNames.map((name) => `library ${name}`),
   "log command put",
   "log command evict",
 ]);

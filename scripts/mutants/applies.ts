@@ -62,6 +62,16 @@ export const applyMutants: readonly Mutant[] = [
     find: "options.atomic === true ?",
     replace: "false ?",
   }),
+  wholeMutant("undo: an apply without changes reverts the write of another client", {
+    file: "src/client/apply/from_object.ts",
+    find: "(!dryRun && changes.length > 0)",
+    replace: "!dryRun",
+  }),
+  wholeMutant("undo: a dry run reverts the write of another client", {
+    file: "src/client/apply/from_object.ts",
+    find: "(!dryRun && changes.length > 0)",
+    replace: "changes.length > 0",
+  }),
   wholeMutant("undo: it always marks a deployment", {
     file: undo,
     find: "options.asDeployment === true",

@@ -36,6 +36,7 @@ import { waitMutants } from "./waits.ts";
 import { wholeNodeMutants } from "./whole_nodes.ts";
 import { routingMutants } from "./routing.ts";
 import { applyMutants } from "./applies.ts";
+import { libraryWriteMutants } from "./library_writes.ts";
 import { memoryMutants } from "./memory.ts";
 
 export const mutants: readonly Mutant[] = [
@@ -76,4 +77,5 @@ export const mutants: readonly Mutant[] = [
   ...episodeMutants,
   ...memoryMutants,
   ...applyMutants,
+  ...libraryWriteMutants,
 ];

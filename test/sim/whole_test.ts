@@ -4,7 +4,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { markNames } from "../../src/lib/simulation.ts";
-import { libraryClasses } from "../../src/sim/whole/library_methods.ts";
+import { libraryClasses } from "../../src/sim/whole/library_classes.ts";
 import { execFileSync } from "../helpers/child_process.ts";
 import { onBun } from "../helpers/runtime.ts";
 

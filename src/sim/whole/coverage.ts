@@ -10,7 +10,7 @@ import { spaceInPath } from "../../api/space_path.ts";
 import { markNames } from "../../lib/simulation.ts";
 import { routeOf, routesWith } from "../../protocols/rest/routes.ts";
 import { commandKinds } from "../../wire/mod.ts";
-import { libraryMethods } from "./library_methods.ts";
+import { libraryNames } from "./library_methods.ts";
 
 /** What no run can reach, by the reason. Tests on real processes cover it. */
 const unsimulated: Readonly<Record<string, RegExp>> = {
@@ -44,7 +44,7 @@ export class Coverage {
         ...Object.keys(query).map((name) => `${route}?${name}`),
       ]),
       ...Array.from(etcdMethods, (name) => `etcd ${name}`),
-      ...libraryMethods.map(({ name }) => `library ${name}`),
+      ...libraryNames.map((name) => `library ${name}`),
       // A query is only a part of a transaction.
       ...commandKinds.flatMap((kind) => (kind === "query" ? [] : `log command ${kind}`)),
       ...markNames.map((name) => `mark ${name}`),

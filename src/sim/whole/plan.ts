@@ -4,6 +4,14 @@ import { streamOf, pick, happens, between, sample } from "../run/random_draws.ts
 import { defaultLimits } from "../../store/groups/mod.ts";
 import { drawPlan, drawSnapshotSlots, drawValues, type Frequency, occurs } from "../run/swarm.ts";
 
+const rotationSeeds = 3;
+/** This many consecutive seeds make every write of the library. Some writes need the CA of the fault `rotations`. */
+export const everyWriteSeeds = 10 * rotationSeeds;
+
+export function makesEveryWrite({ seed }: Plan): boolean {
+  return seed % everyWriteSeeds === 0;
+}
+
 /** The faults that are too important to leave to the mix. */
 const frequencies: Partial<Record<FaultName, Frequency>> = {
   rules: { share: 0.6 },
@@ -15,7 +23,7 @@ const frequencies: Partial<Record<FaultName, Frequency>> = {
   "slow-loads": { share: 0.2 },
   "segment-rot": { share: 0.2 },
   churn: { share: 0.4 },
-  rotations: { period: 3 },
+  rotations: { period: rotationSeeds },
   spares: { period: 7 },
   levels: { period: 7 },
   strandings: { period: 5 },

@@ -1,7 +1,7 @@
 /** Runs one seed with whole nodes: sets the cluster up, runs clients and faults, and checks that it recovers. */
 import { type PlanOverrides, describePlan } from "../run/plan.ts";
 import { type RunResult, resultOf } from "../run/simulation.ts";
-import { drawWholePlan } from "./plan.ts";
+import { drawWholePlan, makesEveryWrite } from "./plan.ts";
 import { WholeCluster } from "./world/whole_cluster.ts";
 import { failureOf } from "../run/violation.ts";
 import { Availability } from "./checks/availability.ts";
@@ -20,6 +20,7 @@ import { LeaseTimes, leasePollMs } from "./checks/lease_times.ts";
 import { Coverage, etcdMethodName } from "./coverage.ts";
 import { loadBackupDownload } from "../../client/admin.ts";
 import { observeLibrary } from "./library_methods.ts";
+import { everyWritePlanOf, makeEveryWrite } from "./every_write/every_write.ts";
 import { ManagedCluster } from "./certificates/managed_cluster.ts";
 import { rotationPlanOf, Rotations } from "./certificates/rotations.ts";
 import { HostLosses, sparePlanOf } from "./spares/host_losses.ts";
@@ -52,7 +53,11 @@ export async function runWholeSeed(
   const workBytesMax = pick(streamOf(seed, "memory"), [2048, 32 * 1024, null, null]);
   if (workBytesMax !== null) cluster.serviceLimits = { workBytesMax };
   await loadBackupDownload();
-  const stopObserving = observeLibrary((name) => coverage.add("library", name));
+  const recentNames = new Set<string>();
+  const stopObserving = observeLibrary((name) => {
+    coverage.add("library", name);
+    recentNames.add(name);
+  });
   await runInVirtualTime(cluster, () => runCluster(cluster));
   if (cluster.failure === null && plan.faults.has("rotations")) {
     const managed = new ManagedCluster(rotationPlanOf(plan), write);
@@ -71,6 +76,11 @@ export async function runWholeSeed(
     const withOldCopy = new WholeCluster(oldCopyPlanOf(plan), write);
     startChecks(withOldCopy);
     await runAfter(cluster, withOldCopy, "with an old copy", () => restoreOldCopy(withOldCopy));
+  }
+  if (cluster.failure === null && makesEveryWrite(plan)) {
+    const calm = new WholeCluster(everyWritePlanOf(plan), write);
+    startChecks(calm);
+    await runAfter(cluster, calm, "without faults", () => makeEveryWrite(calm, recentNames));
   }
   stopObserving();
   Object.assign(simulation, usual);

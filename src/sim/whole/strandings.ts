@@ -48,7 +48,7 @@ async function addLearner({ cluster, library }: Session, host: Host): Promise<vo
 }
 
 /** Waits until every node is ready and follows the same leader. */
-async function awaitOneLeader(cluster: WholeCluster): Promise<Host> {
+export async function awaitOneLeader(cluster: WholeCluster): Promise<Host> {
   const follows = ({ node }: Host): boolean =>
     node?.view(0).ready === true && node.view(0).leader === cluster.leader?.id;
   await cluster.eventually(

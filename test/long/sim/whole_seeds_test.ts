@@ -2,12 +2,14 @@
 import { expect, test } from "bun:test";
 import { ciSeeds } from "../../../scripts/seeds/seed_process.ts";
 import { wholeFaultNames } from "../../../src/sim/mod.ts";
+import { libraryWriteNames } from "../../../src/sim/whole/library_writes.ts";
+import { everyWriteSeeds } from "../../../src/sim/whole/plan.ts";
 import { replay, shareProcess, surviveSeeds } from "../../sim/survive_seeds.ts";
 
 const child = shareProcess();
 
 test(
-  "whole nodes survive new seeds, and a run names what it has not reached",
+  "whole nodes survive new seeds, which make every write of the library and name what they have not reached",
   async () => {
     const floors = { applied: 10, answered: 10, elections: 1, crashes: 0.5 };
     const results = await surviveSeeds(child, { count: ciSeeds.whole, isWhole: true }, floors);
@@ -15,6 +17,8 @@ test(
     expect(isUnreached("etcd Maintenance/Downgrade (not simulated: it always fails)")).toBe(true);
     const usual = ["log command put", "PUT /v1/kv/{key}", "etcd KV/Range", "library Client.close"];
     expect([...usual, "mark store: entry applied in slices"].filter(isUnreached)).toEqual([]);
+    expect(ciSeeds.whole).toBeGreaterThanOrEqual(everyWriteSeeds);
+    expect(libraryWriteNames.filter((name) => isUnreached(`library ${name}`))).toEqual([]);
   },
   Infinity,
 );

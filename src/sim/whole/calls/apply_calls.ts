@@ -1,11 +1,13 @@
 /** Applies of the library, which must take effect in one revision and on exactly the state before it (U27). */
 import type { ApplyConflict, ApplyOptions, ApplyResult, HotfixOptions } from "../../../client/apply/from_object.ts";
+import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { utf8Text } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
 import { annotationOf, keyBytes } from "../../../wire/mod.ts";
-import { matches } from "../../checks/matches.ts";
+import { matches, show } from "../../checks/matches.ts";
 import type { Change } from "../../model/reference_history.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
+import { check } from "../../run/violation.ts";
 import { drawMessage } from "../../workload/annotations.ts";
 import type { KeyCommand } from "../../workload/commands.ts";
 import { isIn, type KeySpan, type SimpleCommand, spanOf } from "../../workload/operations.ts";
@@ -14,6 +16,7 @@ import type { Draws } from "./draws.ts";
 import { expectCommand } from "./expectations.ts";
 import { listsOneOfEach, possibleHotfixes, writeOf } from "./hotfix_model.ts";
 import { annotationOptionsOf, callsOf, type LibraryCall, nameIn, textOf } from "./library_calls.ts";
+import { newRequestId } from "./request_ids.ts";
 import { drawUndo } from "./undo_calls.ts";
 
 interface Apply {
@@ -43,12 +46,21 @@ function applyToGeneratedKeys(draw: Draws): LibraryCall {
   return drawApply(draw, generatedSpan, keys);
 }
 
-/** Makes `span`, which is a prefix, equal to some of `keys`. They often keep their value. */
-export function drawApply(draw: Draws, span: KeySpan, keys: readonly string[]): LibraryCall {
+/**
+ * Makes `span`, which is a prefix, equal to some of `keys`. They often keep their value. With `keepsAll`, the apply wants the
+ * keys as they are. With `hasId`, it is repeated under its request id.
+ */
+export function drawApply(
+  draw: Draws,
+  span: KeySpan,
+  keys: readonly string[],
+  { dryRun = draw.chance(0.1), keepsAll = draw.chance(0.05), hasId = draw.chance(0.15) } = {},
+): LibraryCall {
   const failOnHotfix = draw.chance(0.4);
-  const wanted = drawWanted(draw, keys, { takesOverHotfixes: failOnHotfix && draw.chance(0.6) });
+  const wanted = drawWanted(draw, keys, { keepsAll, takesOverHotfixes: failOnHotfix && draw.chance(0.6) });
   const options = {
-    dryRun: draw.chance(0.1),
+    dryRun,
+    requestId: hasId && !draw.session.cluster.haveFaultsEnded ? newRequestId(draw.session) : undefined,
     ifRevision: draw.chance(0.2) ? draw.revision() : undefined,
     failOnHotfix,
     message: draw.chance(0.4) ? drawMessage(draw.random) : undefined,
@@ -61,20 +73,23 @@ export function drawApply(draw: Draws, span: KeySpan, keys: readonly string[]): 
     input: { prefix: span.start, values: [...values], options },
     async send(client, limits) {
       const all = { ...limits, ...options, allowEmpty: true, allowAnyPrefix: true };
-      const result = await (usesView
-        ? client.prefix(span.start).apply(values, all)
-        : client.apply(span.start, values, all));
+      const send = () =>
+        usesView ? client.prefix(span.start).apply(values, all) : client.apply(span.start, values, all);
+      const result = await send();
       apply.result = result;
       if (!result.ok && options.ifRevision === undefined) mark("client: apply refuses a hotfix");
-      if (!result.ok || options.dryRun) return result;
-      if (result.hotfixes === null) mark("client: apply below the level of deployments");
-      const count = result.added.length + result.changed.length + result.deleted.length;
+      if (!result.ok) return result;
+      if (result.hotfixes === null && !dryRun) mark("client: apply below the level of deployments");
+      const count = dryRun ? 0 : namesOf(result).length;
+      // Most undos should have something to revert.
+      if (count > 0 || draw.session.lastApply === null)
+        draw.session.lastApply = { result, hasChanges: count > 0, span, identity, reference };
       if (count === 0) return result;
-      draw.session.lastApply = { result, span, identity, reference };
       const written = reference.store
         .changesAfter(result.revision - 1)
         .filter((one) => one.revision === result.revision);
       if (written.length > count) mark("client: apply adopts a hotfix");
+      if (options.requestId !== undefined) checkRepeat(result, await send().catch(asProaError));
       return result;
     },
     // The check of effects covers the permission to write.
@@ -85,17 +100,33 @@ export function drawApply(draw: Draws, span: KeySpan, keys: readonly string[]): 
   };
 }
 
+function namesOf({ added, changed, deleted }: ApplyResult): readonly string[] {
+  return [...added, ...changed, ...deleted];
+}
+
+/** A repeat under the id of an apply reports that apply. It lists no names if it cannot read the earlier state (U2). */
+function checkRepeat(first: ApplyResult, second: ApplyResult | ApplyConflict | ProaError): void {
+  const { revision, added, changed, deleted } = first;
+  const isUnlisted = matches({ revision, added: [], changed: [], deleted: [], hotfixes: null }, second);
+  const isSame =
+    second instanceof ProaError
+      ? second.code !== "REQUEST_REUSED"
+      : isUnlisted || matches({ revision, added, changed, deleted }, second);
+  check(isSame, "U2", () => `an apply returned ${show(first)}, and its repeat ${show(second)}`);
+}
+
 /** With `takesOverHotfixes`, each key that a hotfix has left keeps its state, if an apply can express that state. */
 function drawWanted(
   draw: Draws,
   keys: readonly string[],
-  { takesOverHotfixes }: { readonly takesOverHotfixes: boolean },
+  { keepsAll, takesOverHotfixes }: { readonly keepsAll: boolean; readonly takesOverHotfixes: boolean },
 ): ReadonlyMap<string, NamedValue> {
   const { store } = draw;
   const wanted = new Map<string, NamedValue>();
   for (const key of keys) {
     const stored = store.keys.get(key);
-    const isTakenOver = takesOverHotfixes && !possibleHotfixes(key, { first: store, last: store }).includes(null);
+    const isTakenOver =
+      keepsAll || (takesOverHotfixes && !possibleHotfixes(key, { first: store, last: store }).includes(null));
     if (isTakenOver ? stored === undefined : !draw.chance(0.7)) continue;
     const isKept = stored !== undefined && utf8Text(valueBytes(stored)) !== null && (isTakenOver || draw.chance(0.6));
     wanted.set(key, isKept ? stored : namedValue(keyBytes(String(1000 + (draw.mix.count++ % 9000)))));

@@ -40,6 +40,7 @@ export class Draws {
   /** The revisions that a restore has skipped end here. */
   private readonly revisionMin: number;
   private hasOptions = true;
+  private chanceMin = 0;
 
   constructor(
     readonly session: Session,
@@ -62,8 +63,14 @@ export class Draws {
     return this;
   }
 
+  /** From now on, rare options are common. */
+  withManyOptions(): this {
+    this.chanceMin = 0.5;
+    return this;
+  }
+
   chance(probability: number): boolean {
-    return this.hasOptions && happens(this.random, probability);
+    return this.hasOptions && happens(this.random, Math.max(probability, this.chanceMin));
   }
 
   of<const T>(values: readonly T[]): T {
@@ -173,15 +180,13 @@ export class Draws {
     return response;
   };
 
-  put(): Put {
-    const key = this.key();
+  put(key = this.key()): Put {
     const kind = this.chance(this.mix.leaseShare) ? this.of(["lease", "lease", "ttl"]) : null;
     const lease = { lease: kind === "lease" ? this.lease() : 0, ttlMs: kind === "ttl" ? this.ttlMs() : 0 };
     return { kind: "put", key, ...this.value(), ifRevision: this.chance(0.3) ? this.modRevision(key) : null, ...lease };
   }
 
-  deletion(): SimpleCommand & { readonly kind: "delete" } {
-    const key = this.key();
+  deletion(key = this.key()): SimpleCommand & { readonly kind: "delete" } {
     return { kind: "delete", key, ifRevision: (this.chance(0.3) && this.modRevision(key)) || null };
   }
 

@@ -6,11 +6,10 @@ import { jsonBytes } from "../../../lib/key_text.ts";
 import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { parseJson } from "../../../lib/json.ts";
 import { keyBytes } from "../../../wire/mod.ts";
-import { check } from "../../run/violation.ts";
 import { type KeySpan, openEnd } from "../../workload/operations.ts";
 import type { Call } from "../checks/calls.ts";
-import { matches, show } from "../../checks/matches.ts";
 import type { Draws } from "./draws.ts";
+import { newRequestId, outcomeOfBoth } from "./request_ids.ts";
 import { requestOf } from "../../../api/build_request.ts";
 import type { RouteInput } from "../../../api/types.ts";
 
@@ -72,12 +71,12 @@ function bodyOf({ status, headers, body }: HttpResponse): unknown {
 
 /** A repeated request gets the first response, and another request cannot use its id (U2). */
 export async function sendTwice(
-  { session, host, mix, random }: Draws,
+  { session, host, random }: Draws,
   request: HttpRequest,
   alteredShare = 0.3,
 ): Promise<unknown> {
-  const { cluster, space, identity } = session;
-  const id = `${cluster.ledger.of(space).reference.appliedIndex}-r${mix.count++}`;
+  const { cluster, identity } = session;
+  const id = newRequestId(session);
   const headers = { ...request.headers, "idempotency-key": id };
   const first = await session.http(host, { ...request, headers }).then(bodyOf, asProaError);
   await session.sleep(random.integer(0, 100));
@@ -87,14 +86,5 @@ export async function sendTwice(
     session.identity !== identity
       ? new ProaError("UNAUTHORIZED", "the client has other credentials now")
       : await session.http(cluster.pickNode(random), repeated).then(bodyOf, asProaError);
-  if (!(first instanceof ProaError)) {
-    const isSame =
-      second instanceof ProaError
-        ? isAltered || second.code !== "REQUEST_REUSED"
-        : !isAltered && matches(first, second);
-    check(isSame, "U2", () => `the request id ${id} returned ${show(first)} and then ${show(second)}`);
-    return first;
-  }
-  if (second instanceof ProaError) throw second.applied === "no" ? first : second;
-  return second;
+  return outcomeOfBoth(id, { first, second, isAltered });
 }

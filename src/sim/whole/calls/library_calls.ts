@@ -1,6 +1,6 @@
 /** The calls of the client library for keys and leases. */
 import { type AnnotationOptions, asDeployment } from "../../../client/annotations.ts";
-import type { CallOptions, WatchSelection } from "../../../client/calls.ts";
+import type { CallOptions, RepeatOptions, WatchSelection } from "../../../client/calls.ts";
 import type { Client } from "../../../client/client.ts";
 import type { PutOptions } from "../../../client/keys/key_store.ts";
 import { differences, revert } from "../../../client/keys/revert.ts";
@@ -8,8 +8,14 @@ import { revertStoreOf } from "../../../client/keys/revert_store.ts";
 import type { Selection } from "../../../client/keys/selection.ts";
 import type { TxnCondition, TxnStep } from "../../../client/keys/txn.ts";
 import type { Operation as ClientOperation } from "../../../client/operation.ts";
-import { ProaError } from "../../../lib/errors.ts";
-import { keyBytes, readLastWriteResponse } from "../../../wire/mod.ts";
+import { asProaError, ProaError } from "../../../lib/errors.ts";
+import {
+  defaultCommandLimits,
+  keyBytes,
+  parseRequestId,
+  readLastWriteResponse,
+  txnOperationsMax,
+} from "../../../wire/mod.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
 import { type KeySpan, type Operation, openEnd, spanOf } from "../../workload/operations.ts";
 import { encodeQuery } from "../../workload/queries.ts";
@@ -36,28 +42,24 @@ import {
 import { expectedResponse, unreadable } from "../../model/reference_history.ts";
 import { KeyValue } from "../../../client/keys/key_value.ts";
 import { oneOf } from "../../checks/matches.ts";
+import { newRequestId, outcomeOfBoth } from "./request_ids.ts";
 
 export interface LibraryCall extends Expectation {
   readonly input: unknown;
-  readonly send: (client: Client, limits: CallOptions) => Promise<unknown>;
+  /** Whether `send` is sometimes called twice with one `requestId` in its limits. */
+  readonly takesId?: boolean;
+  readonly send: (client: Client, limits: CallOptions & RepeatOptions) => Promise<unknown>;
 }
 
 const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
-  put(draw) {
-    const put = { ...draw.put(), annotation: draw.annotation() };
-    const options = { ...putOptionsOf(put), ...annotationOptionsOf(put) };
-    return {
-      input: put,
-      send: (client, limits) => client.put(keyBytes(put.key), valueBytes(put), { ...limits, ...options }),
-      ...expectCommand(put, (response) => writeResult(response, { lease: response.lease?.id })),
-    };
-  },
+  put: (draw) => putCall({ ...draw.put(), annotation: draw.annotation() }),
   delete(draw) {
     const input = { ...draw.deletion(), annotation: draw.annotation() };
     const { key, ifRevision } = input;
     const options = { ...annotationOptionsOf(input), ...(ifRevision !== null && { ifRevision }) };
     return {
       input,
+      takesId: true,
       send: (client, limits) => client.delete(keyBytes(key), { ...limits, ...options }),
       ...expectCommand(input, writeResult),
     };
@@ -66,28 +68,12 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     const input = { kind: "deleteRange", ...draw.range(), annotation: draw.annotation() } as const;
     return {
       input,
+      takesId: true,
       send: (client, limits) => client.deleteRange(selectionOf(input), { ...limits, ...annotationOptionsOf(input) }),
       ...expectCommand(input, writeResult),
     };
   },
-  txn(draw) {
-    const input = { ...draw.txn(), annotation: draw.annotation() };
-    const txn = { if: input.conditions.map(conditionOf), then: input.then.map(stepOf), else: input.else.map(stepOf) };
-    return {
-      input: { ...txn, annotation: input.annotation },
-      send: (client, limits) => client.txn(txn, { ...limits, ...annotationOptionsOf(input) }),
-      ...expectCommand(input, ({ revision, txn: outcome }) => ({
-        revision,
-        succeeded: outcome?.succeeded,
-        results: outcome?.operations.map((result, at) => {
-          if (result.kind !== "query") return result;
-          const items = result.found.map((one) => itemOf(one));
-          const { kind } = (outcome.succeeded ? input.then : input.else)[at] ?? {};
-          return kind === "get" ? { kind, item: items[0] ?? null } : { kind, page: { items, next: null } };
-        }),
-      })),
-    };
-  },
+  txn: (draw) => txnCall({ ...draw.txn(), annotation: draw.annotation() }),
   get: read,
   revision(draw) {
     const { at } = draw.moment();
@@ -277,6 +263,7 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     const request = { kind: "grant", id: draw.newLeaseId(), ttlMs: draw.ttlMs() } as const;
     return {
       input: request,
+      takesId: true,
       send: (client, limits) =>
         client.lease.grant({ ...limits, ttlMs: request.ttlMs, id: request.id || undefined }).then(draw.onGranted),
       ...expectCommand({ kind: "lease", request }, ({ lease }) => ({ ...lease, kind: undefined })),
@@ -286,6 +273,7 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     const request = { kind: "renew", id: draw.lease() } as const;
     return {
       input: request,
+      takesId: true,
       send: (client, limits) => client.lease.renew(request.id, limits),
       ...expectCommand({ kind: "lease", request }, ({ lease }) => ({ ...lease, kind: undefined })),
     };
@@ -294,6 +282,7 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     const request = { kind: "revoke", id: draw.lease() } as const;
     return {
       input: request,
+      takesId: true,
       send: (client, limits) => client.lease.revoke(request.id, limits),
       ...expectCommand({ kind: "lease", request }, writeResult),
     };
@@ -334,14 +323,59 @@ export function callsOf(table: typeof methods): Readonly<Record<string, CallDraw
 }
 
 /** Some calls are aborted. If one then rejects with the reason of the signal, it must have no effect. */
-export function callOf(draw: Draws, name: string, { send, ...rest }: LibraryCall): Call {
+export function callOf(draw: Draws, name: string, { send: sendOnce, takesId = false, ...rest }: LibraryCall): Call {
   const { library, cluster } = draw.session;
+  const send = takesId && !cluster.haveFaultsEnded && draw.chance(0.15) ? repeating(draw, sendOnce) : sendOnce;
   if (cluster.haveFaultsEnded || !draw.chance(0.05)) return { ...rest, name, send: () => send(library, {}) };
   const abort = new AbortController();
   const delayMs = draw.of([0, 1, 10, 200, 1000]) * draw.random.next();
   cluster.timeline.after(delayMs, () => abort.abort(new ProaError("STOPPING", "the call was aborted")));
   const tolerates = [...(rest.tolerates ?? []), "STOPPING", "OUTCOME_UNKNOWN"] as const;
   return { ...rest, name, tolerates, send: () => send(library, { signal: abort.signal }) };
+}
+
+function repeating(draw: Draws, send: LibraryCall["send"]): LibraryCall["send"] {
+  return async (client, limits) => {
+    const requestId = newRequestId(draw.session);
+    const first = await send(client, { ...limits, requestId }).catch(asProaError);
+    await draw.session.sleep(draw.roundTripsMs(2));
+    const second = await send(client, { ...limits, requestId }).catch(asProaError);
+    const response = outcomeOfBoth(requestId, { first, second });
+    // A renewal without its id would have the same response.
+    const id = parseRequestId(requestId);
+    if (id !== null) draw.reference.indexOfRequest(id);
+    return response;
+  };
+}
+
+export function putCall(put: Put & KeyCommand): LibraryCall {
+  const options = { ...putOptionsOf(put), ...annotationOptionsOf(put) };
+  return {
+    input: put,
+    takesId: true,
+    send: (client, limits) => client.put(keyBytes(put.key), valueBytes(put), { ...limits, ...options }),
+    ...expectCommand(put, (response) => writeResult(response, { lease: response.lease?.id })),
+  };
+}
+
+export function txnCall(input: Transaction & KeyCommand): LibraryCall {
+  const txn = { if: input.conditions.map(conditionOf), then: input.then.map(stepOf), else: input.else.map(stepOf) };
+  const options = { ...annotationOptionsOf(input), large: input.then.length > txnOperationsMax };
+  return {
+    input: { ...txn, annotation: input.annotation },
+    takesId: true,
+    send: (client, limits) => client.txn(txn, { ...limits, ...options }),
+    ...expectCommand(input, ({ revision, txn: outcome }) => ({
+      revision,
+      succeeded: outcome?.succeeded,
+      results: outcome?.operations.map((result, at) => {
+        if (result.kind !== "query") return result;
+        const items = result.found.map((one) => itemOf(one));
+        const { kind } = (outcome.succeeded ? input.then : input.else)[at] ?? {};
+        return kind === "get" ? { kind, item: items[0] ?? null } : { kind, page: { items, next: null } };
+      }),
+    })),
+  };
 }
 
 function read(draw: Draws): LibraryCall {
@@ -354,9 +388,10 @@ function read(draw: Draws): LibraryCall {
   };
 }
 
-export function putOptionsOf({ ifRevision, lease, ttlMs }: Put): PutOptions {
+export function putOptionsOf({ ifRevision, lease, ttlMs, length }: Put): PutOptions {
   const condition = ifRevision === null ? {} : ifRevision === 0 ? { ifAbsent: true as const } : { ifRevision };
-  return { ...condition, lease: lease || undefined, ttlMs: ttlMs || undefined };
+  const large = length > defaultCommandLimits.valueBytesMax;
+  return { ...condition, lease: lease || undefined, ttlMs: ttlMs || undefined, large };
 }
 
 export function annotationOptionsOf({ annotation }: Pick<KeyCommand, "annotation">): AnnotationOptions {

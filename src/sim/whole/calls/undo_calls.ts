@@ -17,18 +17,24 @@ export function drawUndo(draw: Draws): LibraryCall | null {
   const { lastApply } = session;
   if (lastApply?.identity !== session.identity || lastApply.reference !== draw.reference) return null;
   if (!draw.chance(0.2)) session.lastApply = null;
-  const { result, span } = lastApply;
-  // An adopted key has kept its value, so the undo leaves it alone.
-  const changes = draw.store
-    .changesAfter(result.revision - 1)
-    .filter(({ revision, version, previous }) => revision === result.revision && !hasValueOf(previous, version));
+  const { result, hasChanges, span } = lastApply;
   const options = {
     atomic: draw.chance(0.5),
     asDeployment: draw.chance(0.4),
     message: draw.chance(0.4) ? drawMessage(draw.random) : undefined,
   };
+  const input = { revision: result.revision, hasChanges, options };
+  // The revision of such an apply is that of another write, which must stay.
+  if (!hasChanges) {
+    const expect = (): object => ({ skipped: [], revisions: undefined });
+    return { input, send: (_client, limits) => result.undo({ ...limits, ...options }), needs: null, expect };
+  }
+  // An adopted key has kept its value, so the undo leaves it alone.
+  const changes = draw.store
+    .changesAfter(result.revision - 1)
+    .filter(({ revision, version, previous }) => revision === result.revision && !hasValueOf(previous, version));
   return {
-    input: { revision: result.revision, options },
+    input,
     async send(_client, limits) {
       try {
         const undone = await result.undo({ ...limits, ...options });

@@ -63,28 +63,32 @@ export const viewCalls = callsOf({
   },
   "view.put"(draw) {
     const { input, key, of, value, stored } = drawView(draw);
-    const put = { ...draw.put(), key, ...stored };
+    const put = { ...draw.put(key), ...stored, annotation: draw.message() };
+    const options = { ...putOptionsOf(put), ...annotationOptionsOf(put) };
     return {
       input: { ...input, put },
-      send: (client, limits) => of(client).put(input.name, value, { ...limits, ...putOptionsOf(put) }),
+      takesId: true,
+      send: (client, limits) => of(client).put(input.name, value, { ...limits, ...options }),
       ...expectCommand(put, (response) => writeResult(response, { lease: response.lease?.id })),
     };
   },
   "view.delete"(draw) {
     const { input, key, of } = drawView(draw);
-    const { ifRevision } = draw.deletion();
+    const deletion = { ...draw.deletion(key), annotation: draw.message() };
+    const { ifRevision } = deletion;
+    const options = { ...annotationOptionsOf(deletion), ...(ifRevision !== null && { ifRevision }) };
     return {
-      input: { ...input, ifRevision },
-      send: (client, limits) =>
-        of(client).delete(input.name, { ...limits, ...(ifRevision !== null && { ifRevision }) }),
-      ...expectCommand({ kind: "delete", key, ifRevision }, writeResult),
+      input: { ...input, deletion },
+      takesId: true,
+      send: (client, limits) => of(client).delete(input.name, { ...limits, ...options }),
+      ...expectCommand(deletion, writeResult),
     };
   },
   update(draw) {
     const { input, key, of, decode, value, stored } = drawView(draw);
     const put = { kind: "put", key, ...stored, ifRevision: 0, lease: 0, ttlMs: 0 } as const;
     const isKept = draw.chance(0.2);
-    const annotation = typeof value === "string" && !isKept ? draw.message() : undefined;
+    const annotation = isKept ? undefined : draw.message();
     return {
       input: { ...input, value, isKept, annotation },
       async send(client, limits) {
@@ -95,12 +99,10 @@ export const viewCalls = callsOf({
             seen = old;
             return isKept ? undefined : next;
           };
+        const options = { ...limits, ...annotationOptionsOf({ annotation }) };
         const result = await (typeof value === "string"
-          ? client.update(input.prefix + input.name, change(value), {
-              ...limits,
-              ...annotationOptionsOf({ annotation }),
-            })
-          : of(client).update(input.name, change(value), limits));
+          ? client.update(input.prefix + input.name, change(value), options)
+          : of(client).update(input.name, change(value), options));
         return { seen, result, error: null };
       },
       // The check of effects covers the permission to write.

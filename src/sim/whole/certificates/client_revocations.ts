@@ -6,6 +6,7 @@ import { defaultSpace } from "../../../wire/mod.ts";
 import { between, happens, pick, sample } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 import type { Host } from "../../world/host.ts";
+import { makesEveryWrite } from "../plan.ts";
 import type { Administrator } from "./administrator.ts";
 import type { Intruder } from "./intruder.ts";
 import type { ManagedCluster } from "./managed_cluster.ts";
@@ -30,7 +31,7 @@ export async function revokeClient(stage: RevocationStage): Promise<void> {
   const ca = await administrator.readCaFromBackup();
   const pair = cluster.cryptography.issue(ca.key, "client", { commonName: "root" });
   const serial = cluster.cryptography.identityOf(pair.cert)?.serial ?? "";
-  if (happens(random, 0.5))
+  if (makesEveryWrite(cluster.plan) || happens(random, 0.3))
     await administrator.insist("add a certificate", ({ admin }) => admin.addCertificate({ certificate: pair.cert }));
   const credentials = { name: "a client certificate", pair, revocation: () => revocations.certificates.get(serial) };
   const intruders = cluster.members.map((host) => stage.addIntruder(credentials, host));

@@ -17,6 +17,7 @@ import type { Host } from "../../world/host.ts";
 import { healthyConditions } from "../../world/network.ts";
 import { wholeFaults } from "../faults.ts";
 import { Administrator } from "./administrator.ts";
+import { makesEveryWrite } from "../plan.ts";
 import { revokeClient, revokeHostCertificate } from "./client_revocations.ts";
 import { dataKey, forbiddenPrefix, Intruder } from "./intruder.ts";
 import type { ManagedCluster } from "./managed_cluster.ts";
@@ -117,7 +118,7 @@ export class Rotations {
     const { tokens } = await administrator.insist("list the join tokens", ({ library }) => library.admin.joinTokens());
     const isListed = tokens.some((one) => one.id === id && !one.expired);
     check(isListed, "U1", () => "a valid join token is not listed");
-    if (happens(random, 0.3)) {
+    if (makesEveryWrite(cluster.plan) || happens(random, 0.15)) {
       await administrator.insist("revoke the join token", ({ admin }) => admin.revokeJoinToken(id));
       await this.checkEndedToken(token);
     }
@@ -135,7 +136,7 @@ export class Rotations {
     const addIntruder = this.addIntruder.bind(this);
     const stage = { cluster, administrator, revocations, random: this.random, addIntruder, write: () => this.write() };
     if (administrator.leftOut.size > 0) return;
-    if (happens(this.random, 0.5)) await revokeClient(stage);
+    if (makesEveryWrite(cluster.plan) || happens(this.random, 0.4)) await revokeClient(stage);
     if (happens(this.random, 0.2)) await revokeHostCertificate(stage);
   }
 

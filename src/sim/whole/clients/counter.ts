@@ -4,6 +4,7 @@ import { pick, waitMs } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 import { valueBytes } from "../../workload/versions.ts";
 import { textOf } from "../calls/library_calls.ts";
+import { newRequestId, outcomeOfBoth } from "../calls/request_ids.ts";
 import { type Session } from "./session.ts";
 
 const key = "counter";
@@ -35,6 +36,8 @@ export class Counter {
       () => library.incr(key, BigInt(by), { timeoutMs: 2000 }).then(Number),
       () => library.prefix(key.slice(0, 3)).incr(key.slice(3), by),
       () => library.json().incr(key, by),
+      () => addTwice(session, (requestId) => library.incr(key, by, { requestId })),
+      () => addTwice(session, (requestId) => library.json().incr(key, by, { requestId })),
     ]);
     this.sent += by;
     const outcome = await increment().catch(asProaError);
@@ -48,6 +51,13 @@ export class Counter {
     } else if (sum.applied === "no") this.sent -= by;
     check(after <= this.sent, "U2", () => `the counter is at ${after} after increments of ${this.sent}`);
   }
+}
+
+async function addTwice(session: Session, add: (requestId: string) => Promise<number>): Promise<number> {
+  const requestId = newRequestId(session);
+  const first = await add(requestId).catch(asProaError);
+  const second = await add(requestId).catch(asProaError);
+  return outcomeOfBoth(requestId, { first, second }) as number;
 }
 
 /** Repeats an increment under the request id of its error. Unless a repeat succeeds, the outcome stays unknown. */

@@ -51,9 +51,11 @@ export interface SessionOptions {
   readonly lacksQueueQueries?: boolean;
 }
 
-/** An apply that has changed keys. Its undo uses the credentials and the cluster of the apply. */
+/** An apply that has succeeded. Its undo uses the credentials and the cluster of the apply. */
 interface FinishedApply {
   readonly result: ApplyResult;
+  /** False for a dry run, and for an apply that has changed no value. */
+  readonly hasChanges: boolean;
   readonly span: KeySpan;
   readonly identity: Identity;
   readonly reference: Reference;
