@@ -4,6 +4,9 @@ import { streamOf, pick, happens, between, sample } from "../run/random_draws.ts
 import { defaultLimits } from "../../store/groups/mod.ts";
 import { drawPlan, drawSnapshotSlots, drawValues, type Frequency, occurs } from "../run/swarm.ts";
 
+/** The smallest memory budget of a node in any run. */
+export const workBytesMin = 2048;
+
 const rotationSeeds = 3;
 /** This many consecutive seeds make every write of the library. Some writes need the CA of the fault `rotations`. */
 export const everyWriteSeeds = 10 * rotationSeeds;

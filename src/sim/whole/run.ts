@@ -1,7 +1,7 @@
 /** Runs one seed with whole nodes: sets the cluster up, runs clients and faults, and checks that it recovers. */
 import { type PlanOverrides, describePlan } from "../run/plan.ts";
 import { type RunResult, resultOf } from "../run/simulation.ts";
-import { drawWholePlan, makesEveryWrite } from "./plan.ts";
+import { drawWholePlan, makesEveryWrite, workBytesMin } from "./plan.ts";
 import { WholeCluster } from "./world/whole_cluster.ts";
 import { failureOf } from "../run/violation.ts";
 import { Availability } from "./checks/availability.ts";
@@ -50,7 +50,7 @@ export async function runWholeSeed(
   };
   simulation.pageSizeMax = pick(streamOf(seed, "pages"), [1, 2, 3, Infinity, Infinity, Infinity]);
   // In a small budget, ordinary requests wait for their turn, and a revision of a few keys is large.
-  const workBytesMax = pick(streamOf(seed, "memory"), [2048, 32 * 1024, null, null]);
+  const workBytesMax = pick(streamOf(seed, "memory"), [workBytesMin, 32 * 1024, null, null]);
   if (workBytesMax !== null) cluster.serviceLimits = { workBytesMax };
   await loadBackupDownload();
   const recentNames = new Set<string>();

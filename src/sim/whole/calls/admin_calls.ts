@@ -17,6 +17,7 @@ import { etcdKeyCalls } from "./etcd_keys.ts";
 import { type RouteArguments, routeCall } from "./http.ts";
 import { accesses, drawPolicyChange, policyCall, roleNames, selectedBy, success, userNames } from "./policy_calls.ts";
 import { unsimulatedReason } from "../coverage.ts";
+import { workBytesMin } from "../plan.ts";
 import type { Session } from "../clients/session.ts";
 import * as responses from "../../../api/responses.ts";
 
@@ -50,7 +51,10 @@ export const adminRouteCalls = {
         hasEffect: () => cluster.ledger.backupTargets.has(body.backup_to),
       };
     }
-    const settings = { [draw.of(["history_revisions", "request_answers"])]: draw.of([1, 3, 10, 30]) };
+    const name = draw.of(["history_revisions", "request_answers"]);
+    // In the smallest budget, a write waits for several commits. If these evicted its session each time, it would never end.
+    const needsRoom = name === "request_answers" && cluster.serviceLimits.workBytesMax === workBytesMin;
+    const settings = { [name]: draw.of(needsRoom ? [30] : [1, 3, 10, 30]) };
     return {
       ...plainRoute(draw, "PATCH /v1/settings", { body: settings }),
       expect: (store) => (store.execute({ kind: "set", settings }), success),
