@@ -442,7 +442,7 @@ function notReady({ operationName }: ClientRequest, response: HttpResponse): Pro
 function uncertainError({ request, attempts, id }: RequestState): ProaError {
   const hint =
     id === null
-      ? ["check the outcome before you retry: ", proa`kv get`, ", ", proa`cluster status`]
+      ? ["read the state before you retry, and see whether the cluster works: ", proa`cluster status`]
       : `repeat it with --request-id ${id}: then it takes effect at most once`;
   return unknownOutcome(request.operationName, { hint, attempts: attempts.lost, requestId: id ?? undefined });
 }
