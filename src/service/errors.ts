@@ -256,3 +256,11 @@ export function responseTooLargeError(): ProaError {
 export function isResponseTooLarge({ message }: ProaError): boolean {
   return message === responseTooLargeError().message;
 }
+
+/** For a space that this node does not know. It may have missed the creation, so it must not say that there is none. */
+export function unconfirmedSpaceError(id: NodeId): ProaError {
+  const reason = `node ${id} does not know it, and reaches no leader to confirm that it does not exist`;
+  return new ProaError("NO_LEADER", `Cannot find the space: ${reason}`, {
+    hint: ["try another node, or see which nodes are missing: ", proa`cluster status`],
+  });
+}

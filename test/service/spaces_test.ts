@@ -12,6 +12,7 @@ import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 import { ask, connectRpc, rpcRequest } from "./rpc_calls.ts";
+import { connect } from "../../src/connect.ts";
 
 const clientOf = (node: TestNode, space?: string, user?: string): Client =>
   new Client(
@@ -376,4 +377,24 @@ test("a node whose commit note predates a space never answers that the space doe
     ]);
     expect(await (await cluster.fetch(follower.id, "/v1/spaces/app/kv/k")).text()).toBe("v");
     expect((await cluster.fetch(follower.id, "/v1/spaces/other/kv/k")).status).toBe(404);
+  }));
+
+test("a node that has missed the creation of a space, and reaches no leader, does not deny that it exists", () =>
+  inVirtualTime(async ({ cluster, client, follower, world, newSession }) => {
+    await cluster.isolate(follower.id);
+    await client.admin.createSpace({ name: "late" });
+    const answersFor = async (space: string) => {
+      const session = newSession({ space });
+      const etcd = await new Promise((resolve) => {
+        const call = session.open(follower, "KV/Range", Infinity, { onMessage() {}, onEnd: resolve });
+        call.send({ key: Uint8Array.of(1) });
+      });
+      using library = connect({ endpoints: [follower.endpoint], space, timeoutMs: 3000 });
+      const { exit } = await rejection(library.get("k"));
+      return [(await cluster.fetch(follower.id, `/v1/spaces/${space}/kv/k`)).status, exit, etcd];
+    };
+    expect(await answersFor("late")).toMatchObject([503, 3, { code: 14 }]);
+    cluster.heal();
+    await world.sleep(5000);
+    expect(await answersFor("never")).toMatchObject([404, 2, { code: 5 }]);
   }));

@@ -80,8 +80,10 @@ export class StartupGate {
     return status && errorResponse(status);
   }
 
+  /** A call for an unknown space waits too, because this node may not have applied its creation. */
   private isOpenFor(call: CallHead): boolean {
-    return this.service.access.freshness.hasCaughtUp(this.groupOf(call) ?? groupZero) && !this.mayHaveEnded(call);
+    const group = this.groupOf(call);
+    return group !== null && this.service.access.freshness.hasCaughtUp(group) && !this.mayHaveEnded(call);
   }
 
   private mayHaveEnded(call: CallHead): boolean {

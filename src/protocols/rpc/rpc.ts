@@ -18,7 +18,7 @@ import { holdUntilCaughtUp, isGateOpen } from "../../service/access/startup_gate
 import { deny } from "../../service/call.ts";
 import { spaceStatus } from "../../service/cluster/status_json.ts";
 import type { ServiceContext } from "../../service/context.ts";
-import { notCaughtUpError } from "../../service/errors.ts";
+import { notCaughtUpError, unconfirmedSpaceError } from "../../service/errors.ts";
 import { groupZero, spaceOf } from "../../service/group.ts";
 import type { ServiceLimits } from "../../service/limits.ts";
 import { type ServiceRequest, failed, isCausedByContent, type ServiceOutcome } from "../../service/request.ts";
@@ -257,17 +257,13 @@ class RpcSession implements WebSocketReceiver {
   private async findGroup(request: RpcRequest): Promise<void> {
     const { space, context } = this.options;
     const { spaces, access } = context;
-    const arrivedAt = context.clock.now();
-    await access.catchUp();
+    const isConfirmed = await access.catchUp();
     const group = this.groupOf(request);
     if (group !== null) return this.take({ ...request, group });
     const caller = this.callerOf(request);
-    // The node that forwarded the request knows the space, so this node may be behind without knowing it.
-    const mayBeBehind = request.hops > 0 && !access.freshness.isConfirmedSince(arrivedAt);
-    const denial =
-      access.freshness.hasCaughtUp(groupZero) && !mayBeBehind
-        ? access.authorizeNeed(caller, "user")
-        : notCaughtUpError("read", context, 0);
+    const denial = access.freshness.hasCaughtUp(groupZero)
+      ? (access.authorizeNeed(caller, "user") ?? (isConfirmed ? null : unconfirmedSpaceError(context.node.id)))
+      : notCaughtUpError("read", context, 0);
     const isNamed = space !== null && request.group === groupZero;
     const missing = isNamed
       ? spaces.unknown(space)

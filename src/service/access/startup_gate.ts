@@ -8,7 +8,7 @@
 import { ProaError } from "../../lib/errors.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import type { ServiceContext } from "../context.ts";
-import { notCaughtUpError, type RequestKind, waitError } from "../errors.ts";
+import { notCaughtUpError, type RequestKind, unconfirmedSpaceError, waitError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import type { Credentials } from "./caller.ts";
@@ -74,11 +74,14 @@ export function holdUntilCaughtUp(
     done(notCaughtUpError(kind, { node, group: group() }, 0));
     return () => undefined;
   }
-  const isReady = (): boolean => (hasCaughtUp() && (isConfirmed() || freshness.isCutOff)) || cannotCatchUp();
+  const knowsSpaces = (): boolean => groupOf() !== null || freshness.isConfirmedSince(arrivedAt);
+  const isReady = (): boolean =>
+    (hasCaughtUp() && ((isConfirmed() && knowsSpaces()) || freshness.isCutOff)) || cannotCatchUp();
   const end = (outcome: WaitOutcome): void => {
     if (!hasCaughtUp() || outcome === "overloaded" || outcome === "stopping")
       done(waitError(kind, outcome, { node, group: group() }, timeoutMs));
     else if (!isConfirmed()) done(unconfirmedRotationError(node.id));
+    else if (!knowsSpaces()) done(unconfirmedSpaceError(node.id));
     else done(trust?.admit(credentials) ?? revoked.check(credentials));
   };
   if (!isReady()) return freshness.hold({ isReady, deadline: arrivedAt + nodeTimeoutMs(timeoutMs), bytes, done: end });

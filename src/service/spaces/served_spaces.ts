@@ -4,6 +4,7 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { defaultSpace } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
+import { unconfirmedSpaceError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
 
@@ -51,13 +52,13 @@ export class ServedSpaces<Context extends StoppableContext> {
     return group === groupZero || this.options.node.spaces.byId(group) !== null;
   }
 
-  /** Like {@link named}, but consults the latest directory in case this node lags. Rejects with NO_SPACE. */
+  /** Like {@link named}, but consults the latest directory in case this node lags. Rejects with NO_SPACE or NO_LEADER. */
   async find(name: string): Promise<NamedSpace> {
     const known = this.named(name);
     if (known !== null) return known;
-    await this.options.access.catchUp();
+    const isConfirmed = await this.options.access.catchUp();
     const found = this.named(name);
-    if (found === null) throw this.unknown(name);
+    if (found === null) throw isConfirmed ? this.unknown(name) : unconfirmedSpaceError(this.options.node.id);
     return found;
   }
 

@@ -57,7 +57,5 @@ async function spaceNamed(exchange: Exchange, name: string): Promise<NamedSpace>
   const known = spaces.named(name);
   if (known !== null) return known;
   if (!access.freshness.hasCaughtUp(groupZero)) throw notCaughtUpError("other", exchange.context, 0); // only probes get here
-  await access.catchUp(); // the space may have just been created
-  await authorize(exchange, "user");
-  return spaces.named(name) ?? Promise.reject(spaces.unknown(name));
+  return spaces.find(name).finally(() => authorize(exchange, "user"));
 }
