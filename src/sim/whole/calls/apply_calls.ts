@@ -54,14 +54,19 @@ export function drawApply(
   draw: Draws,
   span: KeySpan,
   keys: readonly string[],
-  { dryRun = draw.chance(0.1), keepsAll = draw.chance(0.05), hasId = draw.chance(0.15) } = {},
+  {
+    dryRun = draw.chance(0.1),
+    keepsAll = draw.chance(0.05),
+    hasId = draw.chance(0.15),
+    ifRevision = draw.chance(0.2) ? draw.revision() : undefined,
+  } = {},
 ): LibraryCall {
   const failOnHotfix = draw.chance(0.4);
   const wanted = drawWanted(draw, keys, { keepsAll, takesOverHotfixes: failOnHotfix && draw.chance(0.6) });
   const options = {
     dryRun,
     requestId: hasId && !draw.session.cluster.haveFaultsEnded ? newRequestId(draw.session) : undefined,
-    ifRevision: draw.chance(0.2) ? draw.revision() : undefined,
+    ifRevision,
     failOnHotfix,
     message: draw.chance(0.4) ? drawMessage(draw.random) : undefined,
   };

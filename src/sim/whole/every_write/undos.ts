@@ -21,7 +21,10 @@ export async function applyAndUndo(session: Session): Promise<void> {
       const drawn = drawCall(draw);
       return drawn === null ? [] : callOf(draw, name, drawn);
     });
-  await call("apply", (draw) => drawApply(draw, span, keys, { dryRun: draw.chance(0.2), hasId: draw.chance(0.4) }));
+  await call("apply", (draw) => {
+    const ifRevision = draw.chance(0.4) ? draw.store.revision : undefined;
+    return drawApply(draw, span, keys, { dryRun: draw.chance(0.2), hasId: draw.chance(0.4), ifRevision });
+  });
   await call("hotfix", (draw) => (draw.chance(0.3) ? drawInterference(draw, draw.of(keys)) : null));
   if (session.lastApply?.hasChanges === true) await call("undo", drawUndo);
 }
