@@ -17,8 +17,6 @@ export interface Context {
   readonly deadline: number;
   /** For the cluster that `globals` selects, and for no other. A node has only the header with which it joins. */
   readonly authentication: Authentication;
-  /** The value of `--cluster-id`. */
-  readonly clusterId?: string | undefined;
   /** The flags with credentials on the command line, without variables and contexts. */
   readonly credentialFlags?: CredentialFlags;
   /** The global options with the saved context as it is now. Throws USAGE if that context does not exist. */
@@ -59,7 +57,7 @@ export interface Globals {
 export const timeoutMsDefault = 5000;
 
 /** Neither TLS nor credentials. */
-export const anonymous: Authentication = { security: plainHttp, authorization: null };
+export const anonymous: Authentication = { security: plainHttp, authorization: null, clusterId: undefined };
 
 /** The context of a command that starts at `startedAt` on the clock of `performance.now()`. */
 export function createContext(options: {

@@ -119,20 +119,9 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       if (isInContext && traits.runsLong) context.runtime.shortenDnsCache?.();
       if (isInContext) await warnOfShadowedNode(context);
       try {
-        const authentication = await authenticate(context, { ...traits, isNode: command.runsNode === true });
-        const { clusterId } = globals;
-        context = {
-          ...context,
-          authentication,
-          credentialFlags: globals,
-          resolveGlobals: resolve,
-          earlierContexts,
-          clusterId,
-        };
-        if (clusterId !== undefined) {
-          const { requireCluster } = await import("./client/required_cluster.ts");
-          await requireCluster(clusterId, context, { mayBeDown: command.readsOnly === true });
-        }
+        const credentials = await authenticate(context, { ...traits, isNode: command.runsNode === true });
+        const authentication = { ...credentials, clusterId: globals.clusterId };
+        context = { ...context, authentication, credentialFlags: globals, resolveGlobals: resolve, earlierContexts };
         if (command.timeLimit === "own") stopTimer?.();
         return await runCommand(command, input, context);
       } catch (error) {
@@ -173,7 +162,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
 async function authenticate(
   context: Context,
   { connects, asksPassword, isNode }: Readonly<Record<"connects" | "asksPassword" | "isNode", boolean>>,
-): Promise<Authentication> {
+): Promise<Omit<Authentication, "clusterId">> {
   if (!connects && !isNode) return anonymous;
   // A node has its own certificates, and acts for its clients.
   const security = isNode ? anonymous.security : await securityOf(context);

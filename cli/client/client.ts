@@ -6,8 +6,6 @@ import { type ChoiceListener, ClusterChoice } from "../../src/client/cluster_cho
 import { raisedLevelText } from "../../src/wire/mod.ts";
 import { warn } from "../output/output.ts";
 import type { ClusterAccess } from "../../src/recovery/cluster_source.ts";
-import { requestOf } from "../../src/api/build_request.ts";
-import type { HttpResponse } from "../../src/client/http/exchange.ts";
 
 /**
  * A client with the command's deadline. Without --timeout, the default timeout starts now, so that slow input and
@@ -62,9 +60,4 @@ export function clusterAccessOf(context: Context): ClusterAccess {
       { endpoints, deadline: performance.now() + timeoutMs },
     );
   return { timeoutMs, clientFor };
-}
-
-/** Sends a request whose response names the cluster. The {@link ClusterChoice} of `client` records it. */
-export function identifyCluster(client: HttpClient): Promise<HttpResponse> {
-  return client.read({ ...requestOf("GET /livez", {}), operationName: "identify the cluster" });
 }

@@ -30,9 +30,11 @@ export function connectionFlags({ globals, env }: Context): readonly Flag[] {
     : flags;
 }
 
-/** Names the cluster that has responded to this command; null if none has. */
+/** Names the cluster that has responded to this command, or else the one that it requires; null if there is neither. */
 export function clusterFlag(context: Context): Flag | null {
   const { identity } = clusterChoiceOf(context);
+  const required = context.authentication.clusterId;
+  if (required !== undefined && !identity?.lineage) return ["--cluster-id", required];
   return identity === null ? null : ["--cluster-id", shortClusterId(identity)];
 }
 

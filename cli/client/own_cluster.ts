@@ -13,11 +13,12 @@ const warning =
 
 /**
  * Yields the states of the mirror that `open` starts, which must be pinned to one lineage. The command does not exit,
- * because a service manager would start it again, and the new process would accept the other cluster.
+ * because a service manager would start it again, and the new process would accept the other cluster. With
+ * `--cluster-id`, the new process would not, so the command fails.
  */
 export async function* statesOfOwnCluster<State>(
   open: () => AsyncIterable<State>,
-  { output }: Context,
+  { output, authentication }: Context,
   signal?: AbortSignal,
 ): AsyncGenerator<State, void, void> {
   let isWaiting = false;
@@ -29,6 +30,7 @@ export async function* statesOfOwnCluster<State>(
         yield state;
       }
     } catch (error) {
+      if (authentication.clusterId !== undefined) throw error;
       if (!isOtherCluster(error) && !(isWaiting && isTransient(error))) throw error;
       warn(warning);
       isWaiting = true;

@@ -77,7 +77,8 @@ async function probeServicePort(
 /** A guessed port may belong to any program, so it gets credentials only if it must prove itself to the configured CA. */
 async function senderFor(authentication: Authentication): Promise<Authentication> {
   if (authentication.security.hasOwnCa === true) return authentication;
-  if (authentication.security === anonymous.security) return anonymous;
+  const sender = { ...authentication, authorization: null };
+  if (authentication.security === anonymous.security) return sender;
   const { ClientFiles } = await import("../../src/net/tls/client_files.ts");
-  return { security: new ClientFiles({ ca: null, cert: null, key: null }), authorization: null };
+  return { ...sender, security: new ClientFiles({ ca: null, cert: null, key: null }) };
 }

@@ -1,18 +1,17 @@
 /**
- * Implements `--cluster-id`: finds the connection to that cluster, and rejects every other cluster. The search
- * for a connection sends no password or token.
+ * Finds the connection to the cluster that `--cluster-id` names. The search sends no password or token. The connection
+ * itself then rejects the responses of every other cluster.
  */
-import type { Context, Environment, Globals } from "../context.ts";
+import type { Environment, Globals } from "../context.ts";
 import { type GlobalInput, resolveGlobals } from "../parser/global_options.ts";
-import { clientOf, identifyCluster } from "./client.ts";
 import { globalsInContext } from "./contexts.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { securityOf } from "./security.ts";
 import { clusterReportIn } from "../../src/client/cluster_choice.ts";
 import { connectionVariable, readContexts } from "../../src/client/contexts.ts";
 import { probe } from "../../src/client/http/exchange.ts";
-import { namesCluster, shortClusterId } from "../../src/lib/connected_command.ts";
-import { nullIfFailed, proa, ProaError, unlessFailed } from "../../src/lib/errors.ts";
+import { namesCluster } from "../../src/lib/connected_command.ts";
+import { nullIfFailed, ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 
 /** The variables from which a command takes its connection, and a note for the user if they are not the shell's. */
@@ -61,30 +60,6 @@ export async function selectConnection(clusterId: string, flags: GlobalInput, en
   }
   const note = `proa: using the context ${name}, which leads to the cluster ${clusterId}`;
   return { env: { ...bare, PROA_CONTEXT: name }, note };
-}
-
-/**
- * Throws DATA_FOREIGN unless the endpoints of the command lead to the cluster. All later requests go to that cluster. With
- * `mayBeDown`, an outage is left for the command to report.
- */
-export async function requireCluster(clusterId: string, context: Context, { mayBeDown = false } = {}): Promise<void> {
-  const client = clientOf(context); // with the credentials, which a reverse proxy may require
-  const response = await (mayBeDown ? identifyCluster(client).catch(nullIfFailed) : identifyCluster(client));
-  if (response === null) return;
-  const { endpoint, headers } = response;
-  let found = clusterReportIn(headers);
-  // Compatibility (0.6.0): only the status has the lineage.
-  if (found !== null && !found.lineage && clusterId.includes("-") && namesCluster(clusterId, found))
-    found = await client.call("GET /api/status", {}, "identify the cluster");
-  if (found !== null && namesCluster(clusterId, found)) return;
-  const actual = found === null ? "does not identify its cluster" : `belongs to the cluster ${shortClusterId(found)}`;
-  throw new ProaError("DATA_FOREIGN", `The command is for the cluster ${clusterId}, but ${endpoint} ${actual}`, {
-    reason: "other_cluster",
-    hint: [
-      "nothing was changed; select the cluster with --context or --endpoints. A restore gets a new id. To list the contexts: ",
-      proa`context ls`,
-    ],
-  });
 }
 
 /** Whether an endpoint that `env` selects responds as a node of the cluster; null if none identifies its cluster. */

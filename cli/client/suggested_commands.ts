@@ -12,11 +12,12 @@ import {
   withFlags,
 } from "../../src/lib/connected_command.ts";
 import { type Hint, hintText, nullIfFailed, type SuggestedCommand } from "../../src/lib/errors.ts";
+import { requestOf } from "../../src/api/build_request.ts";
 import { commands } from "../commands/index.ts";
 import type { Context } from "../context.ts";
 import { clusterFlag, connectionFlags } from "./connection_options.ts";
 import { type Command, traitsOf } from "../parser/command.ts";
-import { clientOf, identifyCluster } from "./client.ts";
+import { clientOf } from "./client.ts";
 
 const identifyTimeoutMs = 1000;
 
@@ -49,7 +50,8 @@ export function targetFlags(hint: Hint, context: Context): readonly Flag[] {
 export async function identifyClusterFor(hint: Hint, context: Context): Promise<void> {
   if (!mayChange(hint) || clusterFlag(context) !== null) return;
   const client = clientOf(context, { deadline: performance.now() + identifyTimeoutMs });
-  await identifyCluster(client).catch(nullIfFailed);
+  // The choice of the client records the cluster that responds.
+  await client.read({ ...requestOf("GET /livez", {}), operationName: "identify the cluster" }).catch(nullIfFailed);
 }
 
 function mayChange(hint: Hint): boolean {

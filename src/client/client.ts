@@ -137,9 +137,10 @@ export class Client {
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
     const { credentials } = options;
-    const { authorization, security } = authentication ?? {
+    const { authorization, security, clusterId } = authentication ?? {
       authorization: credentials === undefined ? null : authorizationOf(credentials),
       security: securityFor(endpoints, options.tls),
+      clusterId: undefined,
     };
     const clusters = choice ?? new ClusterChoice(addresses);
     const target = {
@@ -147,6 +148,7 @@ export class Client {
       endpoints: addresses,
       security,
       authorization,
+      clusterId,
       clusters,
       space: checkedSpace(options.space),
       closing: this.closing.signal,

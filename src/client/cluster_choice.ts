@@ -2,7 +2,8 @@
  * Decides which cluster a client belongs to if its endpoints lead to several, so that it never mixes their data. A client
  * follows a recovery of its cluster once that cluster has stopped serving, and never returns to it.
  */
-import type { ClusterIdentity } from "../lib/connected_command.ts";
+import { type ClusterIdentity, namesCluster, shortClusterId } from "../lib/connected_command.ts";
+import { isRecord, parseJson } from "../lib/json.ts";
 import { proa, ProaError } from "../lib/errors.ts";
 import type { EndpointFailure } from "../api/endpoints.ts";
 import type { NodeReport } from "../api/node_status.ts";
@@ -26,6 +27,30 @@ export function clusterReportIn(headers: Headers): ClusterReport | null {
   if (id === null) return null;
   const origins = headers.get(recoveredFromHeader)?.split(",");
   return { cluster_id: id, lineage: headers.get(lineageHeader), recovered_from: origins };
+}
+
+/** Null if the body of a status does not identify its cluster. */
+export function clusterInStatus(body: Uint8Array): ClusterIdentity | null {
+  const status = parseJson(body);
+  const { cluster_id: id, lineage } = isRecord(status) ? status : {};
+  return typeof id === "string" ? { cluster_id: id, lineage: typeof lineage === "string" ? lineage : null } : null;
+}
+
+/** The error if the endpoint or directory `source` is not of the cluster that `clusterId` requires; otherwise null. */
+export function wrongClusterError(
+  clusterId: string | undefined,
+  source: string,
+  found: ClusterIdentity | null,
+): ProaError | null {
+  if (clusterId === undefined || (found !== null && namesCluster(clusterId, found))) return null;
+  const actual = found === null ? "does not identify its cluster" : `belongs to the cluster ${shortClusterId(found)}`;
+  return new ProaError("DATA_FOREIGN", `The command is for the cluster ${clusterId}, but ${source} ${actual}`, {
+    reason: "other_cluster",
+    hint: [
+      "nothing was changed there; select the cluster with --context, --endpoints or --data. A restore gets a new id. To list the contexts: ",
+      proa`context ls`,
+    ],
+  });
 }
 
 export interface ChoiceListener {

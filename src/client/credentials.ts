@@ -12,6 +12,8 @@ export interface Authentication {
   readonly security: Security;
   /** The `Authorization` header; null sends none. */
   readonly authorization: string | null;
+  /** The only cluster whose responses are used, as in `--cluster-id`. Undefined accepts any cluster. */
+  readonly clusterId: string | undefined;
 }
 
 /**

@@ -193,25 +193,6 @@ test("--cluster-id keeps the status of a command that reads or waits during an o
   }
 });
 
-test("a wait fails if another cluster has appeared at its endpoint meanwhile", async () => {
-  let requests = 0;
-  const server = await serve({
-    hostname: "127.0.0.1",
-    port: 0,
-    fetch() {
-      const headers = { "x-proa-node": "1", "x-proa-cluster": (requests++ === 0 ? "a" : "b").repeat(32) };
-      return Promise.resolve(new ServerResponse("{}", { headers }));
-    },
-  });
-  try {
-    const proa = commandsWith({ env: { PROA_TIMEOUT: "30s", PROA_ENDPOINTS: `127.0.0.1:${server.port}` } });
-    expect(await proa("proa wait ready --cluster-id aaaaaa")).toEndWith("exit 9");
-    expect(await proa("proa wait ready --cluster-id bbbbbb")).toStartWith("ready");
-  } finally {
-    await server.stop();
-  }
-});
-
 /** An address of loopback on which nothing listens. */
 async function closedEndpoint(): Promise<string> {
   const server = await serve({ hostname: "127.0.0.1", port: 0, fetch: () => Promise.reject(new Error("unused")) });

@@ -191,6 +191,7 @@ const status = command({
 
 const ls = command({
   path: ["backup", "ls"],
+  connects: ({ address }) => address === undefined,
   readsOnly: true,
   asksPassword: ({ address }) => address === undefined,
   summary: "List the scheduled backups in a directory or an S3 bucket",

@@ -34,7 +34,8 @@ export function clusterLookup(
       const globals = globalsInContext(resolveGlobals(typed, context.env), context.env, typed.context);
       const selected = { ...context, globals };
       const authorization = await signIn(selected, { asksPassword: false });
-      const queryContext = { ...selected, authentication: { security: await securityOf(selected), authorization } };
+      const authentication = { ...context.authentication, security: await securityOf(selected), authorization };
+      const queryContext = { ...selected, authentication };
       const responses = endpointsOf(queryContext).map((endpoint) =>
         queries[kind](clientOf(queryContext, { endpoints: [endpoint], deadline }), prefix),
       );

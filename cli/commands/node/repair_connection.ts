@@ -58,7 +58,7 @@ async function routesOf(settings: Settings, { nodeId, clusterId }: Identity, con
   const known = [...new Set([...peersIn(settings, nodeId), ...recorded.peers])];
   const { security, isRoot } = await ownCredentials(settings, context);
   const explicit = (await withoutContext(context)).authentication;
-  const own = { security, authorization: explicit.authorization };
+  const own = { ...explicit, security };
   // A given certificate may name a user with the role root, which the certificate of a static node does not.
   const candidatesWith = (given: Authentication): readonly Authentication[] => {
     if (isChosen && globals.tls !== undefined) return [given];

@@ -53,7 +53,7 @@ async function probeOnce(
     const { revision } = await putKey(client, { query: { key }, body: value, requestId: null });
     return { number, sentAt, endedAt: wallClock(), outcome: "ok", revision, reason: null, denial: null };
   } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
+    if (!(error instanceof ProaError) || error.reason === "other_cluster") throw error;
     const outcome = error.applied === "no" ? "not_applied" : "unknown";
     const isDenied =
       error.exit === 8 && error.attempts.every(({ cause }) => cause === "certificate" || cause === "denied");

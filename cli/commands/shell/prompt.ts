@@ -25,6 +25,8 @@ export interface PromptOptions {
   readonly env: NodeJS.ProcessEnv;
   /** Replaces `env` for one command. */
   readonly envOf?: (words: readonly string[]) => Promise<NodeJS.ProcessEnv>;
+  /** Global options that precede the words of one command. */
+  readonly flagsOf?: (words: readonly string[]) => readonly string[];
   /** The directory of the demo that the prompt controls; null for any other cluster. */
   readonly directory: string | null;
   /** Where the history is saved; null: it is not saved. Its directory must exist. */
@@ -177,10 +179,10 @@ export function wordsOf(line: string, { check }: Pick<PromptOptions, "check">): 
 /** Runs one command and resolves to its exit status. */
 export async function runWords(
   words: readonly string[],
-  { self, env, envOf }: Pick<PromptOptions, "self" | "env" | "envOf">,
+  { self, env, envOf, flagsOf }: Pick<PromptOptions, "self" | "env" | "envOf" | "flagsOf">,
   stdin: "inherit" | "ignore",
 ): Promise<number> {
-  const [program, ...programArguments] = [...self, ...words];
+  const [program, ...programArguments] = [...self, ...(flagsOf?.(words) ?? []), ...words];
   assert(program !== undefined, "runtime names no program");
   const variables = {
     ...((await envOf?.(words)) ?? env),

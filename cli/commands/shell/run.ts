@@ -20,6 +20,7 @@ import type { ClusterLookup } from "../completion/suggestions.ts";
 import { isSelectedCluster, withoutContext } from "../../client/other_cluster.ts";
 import { signedInUser } from "../../client/contexts.ts";
 import { variablesOfConnection } from "../../client/required_cluster.ts";
+import { traitsOf } from "../../parser/command.ts";
 import { parseCommandLine } from "../../parser/command_line.ts";
 import { resolveGlobals } from "../../parser/global_options.ts";
 
@@ -36,6 +37,7 @@ export async function shell(_request: unknown, context: Context): Promise<void> 
       const endpoints = isCurrent ? endpointsIn(words) : null;
       return endpoints === null || (await isSelectedCluster(endpoints, context)) ? env : envForEndpoints;
     },
+    flagsOf: (words: readonly string[]) => clusterFlagOf(words, context),
     check: (words: readonly string[]) => rejectOtherCluster(globals.context, resolveAliases(words, commands)),
   };
   if (!isatty(0) || !isatty(1)) {
@@ -60,6 +62,14 @@ export async function shell(_request: unknown, context: Context): Promise<void> 
   };
   const prompt = new Prompt({ ...session, commands, directory: null, historyFile: historyFileOf(context), lookup });
   if ((await prompt.run()) === "interrupt") process.exit(exitOfSignal.SIGINT);
+}
+
+/** Passes the `--cluster-id` of the session on to a command that connects. */
+function clusterFlagOf(words: readonly string[], { authentication: { clusterId } }: Context): readonly string[] {
+  if (clusterId === undefined) return [];
+  const invocation = unlessFailed(() => parseCommandLine(words, commands));
+  const connects = invocation?.kind === "run" && traitsOf(invocation.command, invocation.input).connects;
+  return connects ? ["--cluster-id", clusterId] : [];
 }
 
 /** The value of `--endpoints`; null without it, or if the command is invalid and so connects nowhere. */

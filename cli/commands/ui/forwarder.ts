@@ -57,9 +57,11 @@ export class Forwarder {
       const rejection = silent.find((failure) => failure.rejection !== undefined)?.rejection;
       throw rejection ?? unreachable("open the dashboard", attemptsOf(silent)).with({ hint });
     }
-    const members = new Members(first.cluster_id, endpoints, (some) =>
-      queryAll(new HttpClient({ ...connection(), deadline: systemPlatform.clock.now() + surveyTimeoutMs }), some),
-    );
+    const members = new Members(first.cluster_id, endpoints, (some) => {
+      const deadline = systemPlatform.clock.now() + surveyTimeoutMs;
+      // `members` needs the statuses of other clusters, to notice that one has replaced this cluster.
+      return queryAll(new HttpClient({ ...connection(), clusterId: undefined, deadline }), some);
+    });
     await members.refresh();
     return new Forwarder(connection, members, onProblem);
   }

@@ -9,7 +9,8 @@ import { dashboardUrl, demoDashboardUrl } from "./address.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
 import { attemptOf } from "../../../src/api/endpoints.ts";
 import { exchange } from "../../../src/client/http/exchange.ts";
-import type { Security } from "../../../src/client/security.ts";
+import type { Authentication } from "../../../src/client/credentials.ts";
+import { isOtherCluster } from "../../../src/client/history_pin.ts";
 import { ensureSecret } from "../../../src/demo/fault_files.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { isTypedCommand } from "../../input/typed_command.ts";
@@ -28,10 +29,11 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
   const demo = dir === undefined && demoDirectory(context.env) === null ? null : clusterIn(dir, context);
   const demoServices = demo === null ? [] : servicesOf(demo);
   const endpoints = dir === undefined ? endpointsOf(context) : demoServices;
-  const { security, authorization } =
+  const authentication =
     dir === undefined || demo === null
       ? context.authentication
-      : { security: demo.security, authorization: await demoAuthorization(demoServices, context) };
+      : { ...(await demoAuthentication(demoServices, context)), security: demo.security };
+  const { security, authorization } = authentication;
   const [first] = endpoints;
   const isSecure = first !== undefined && (authorization !== null || (await security.materialFor(first)) !== null);
   const isInteractive = !print && stdoutIsTerminal() && context.output.mode === "table" && isTypedCommand();
@@ -41,13 +43,13 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
     // The page names its own space and cluster.
     const ownFlags = connectionFlags(context).filter(([flag]) => flag !== "--space");
     const flags: readonly Flag[] = dir === undefined ? ownFlags : [["--endpoints", endpoints.join(",")]];
-    const options = { connection: { endpoints, security, authorization }, port: port ?? 0, print, demoSecret, flags };
+    const options = { connection: { endpoints, ...authentication }, port: port ?? 0, print, demoSecret, flags };
     return (await import("./serve.ts")).serveDashboard(options, context);
   }
-  const quick = await firstResponding(endpoints, security, responseTimeoutMs);
+  const quick = await firstResponding(endpoints, authentication, responseTimeoutMs);
   const remainingMs = Math.max(1, context.deadline - performance.now());
   const { service, attempts } =
-    quick.service === null ? await firstResponding(endpoints, security, remainingMs) : quick;
+    quick.service === null ? await firstResponding(endpoints, authentication, remainingMs) : quick;
   if (service === null) {
     throw new ProaError(
       "UNREACHABLE",
@@ -74,27 +76,33 @@ function servicesOf(demo: LocalCluster): readonly string[] {
 }
 
 /** The password of a context applies to a demo only if the context names one of its nodes. */
-async function demoAuthorization(services: readonly string[], context: Context): Promise<string | null> {
+async function demoAuthentication(services: readonly string[], context: Context): Promise<Authentication> {
   const { authentication } = selectsAnyOf(services, context) ? context : await withoutContext(context);
-  return authentication.authorization;
+  return authentication;
 }
 
-/** Uses a route that needs no authentication. */
+/** Throws DATA_FOREIGN if only other clusters than that of `--cluster-id` respond. */
 async function firstResponding(
   endpoints: readonly string[],
-  security: Security,
+  authentication: Authentication,
   timeoutMs: number,
 ): Promise<{ readonly service: string | null; readonly attempts: readonly Attempt[] }> {
   const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
   const resolved = await resolveEndpoints(endpoints, { platform: systemPlatform });
-  const failures = await Promise.all(
-    resolved.map(async (endpoint) => {
-      const result = await exchange(endpoint, requestOf("GET /livez", {}), limits, { security });
-      return result.kind === "failed" ? attemptOf(endpoint, result) : null;
-    }),
+  const results = await Promise.all(
+    resolved.map(async (endpoint) => ({
+      ...(await exchange(endpoint, requestOf("GET /livez", {}), limits, authentication)),
+      endpoint,
+    })),
   );
-  const service = resolved.map(unpin).find((_, at) => failures[at] === null)?.endpoint ?? null;
-  return { service, attempts: failures.filter((failure) => failure !== null) };
+  const responding = results.find(({ kind }) => kind === "answered");
+  const failures = results.filter((result) => result.kind === "failed");
+  const foreign = failures.map(({ rejection }) => rejection).find(isOtherCluster);
+  if (responding === undefined && foreign !== undefined) throw foreign;
+  return {
+    service: responding === undefined ? null : unpin(responding.endpoint).endpoint,
+    attempts: failures.map((failure) => attemptOf(failure.endpoint, failure)),
+  };
 }
 
 /** Milliseconds. */

@@ -21,7 +21,7 @@ import { parseBound, parseKey } from "../../input/key_encoding.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { describeCondition } from "../../../src/client/watch/wait_for.ts";
 import { unpin } from "../../../src/lib/pinned_endpoint.ts";
-import { requireCluster } from "../../client/required_cluster.ts";
+import { isOtherCluster } from "../../../src/client/history_pin.ts";
 
 export async function waitForLeader(_request: unknown, context: Context): Promise<void> {
   const found = await poll(context, "a leader", async (client, context) => {
@@ -56,6 +56,7 @@ export async function waitForMembers({ ids: wanted }: RequestOf<"wait members">,
     const ids = await adminOf(context)
       .idsOf(wanted)
       .catch((error: unknown) => {
+        if (isOtherCluster(error)) throw error;
         // A refused certificate may be replaced during the wait.
         if (error instanceof ProaError && (error.exit !== 8 || isUntrusted(error))) return error;
         throw error;
@@ -139,10 +140,7 @@ async function poll<T>(
       const current = await withCurrentSettings(context);
       isConfigured = true;
       const limit = deadline === Infinity ? performance.now() + timeoutMsDefault : deadline;
-      const result = await check(clientOf(current, { deadline: limit }), current);
-      // The nodes may have started after the command has checked their cluster.
-      if ("done" in result && context.clusterId !== undefined) await requireCluster(context.clusterId, current);
-      return result;
+      return await check(clientOf(current, { deadline: limit }), current);
     } catch (thrown) {
       const error = asProaError(thrown);
       const isMissing = !isConfigured || hasCode(error.cause, "ENOENT");
@@ -184,7 +182,10 @@ async function withCurrentSettings(context: Context): Promise<Context> {
   const { user, token } = current.globals;
   const isAsBefore = user === context.globals.user && token === context.globals.token;
   const authorization = isAsBefore ? context.authentication.authorization : await signIn(current);
-  return { ...current, authentication: { security: await securityOf(current), authorization } };
+  return {
+    ...current,
+    authentication: { ...current.authentication, security: await securityOf(current), authorization },
+  };
 }
 
 function reasonsOf(body: Uint8Array): string {

@@ -22,6 +22,7 @@ import { type Platform, systemPlatform, randomHex } from "../../runtime/platform
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import { pause } from "../../lib/sleep.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
+import { isOtherCluster } from "../history_pin.ts";
 import { resolveEndpoints } from "../host_names.ts";
 
 const noTimeLeft: EndpointFailure = { cause: "timeout", reason: "no time left to send the request" };
@@ -43,6 +44,8 @@ export interface HttpClientOptions {
   readonly security?: Security;
   /** The `Authorization` header. Null or omitted: none. */
   readonly authorization?: string | null | undefined;
+  /** The only cluster whose responses are used. Default: any cluster. */
+  readonly clusterId?: string | undefined;
   /** Keeps requests away from endpoints of another cluster. */
   readonly clusters?: ClusterChoice;
   /** Called if the request for `path` has raised the feature level, even if it has failed afterwards. */
@@ -154,7 +157,10 @@ export class HttpClient {
     return resolveEndpoints(endpoints, { ...this.options, platform: this.platform }, waitMs);
   }
 
-  /** Queries all resolved endpoints in parallel. If none responds within `attemptMs`, retries with a longer timeout. */
+  /**
+   * Queries all resolved endpoints in parallel. If none responds within `attemptMs`, retries with a longer timeout. Throws
+   * DATA_FOREIGN if only other clusters than the required one have responded to this client.
+   */
   async queryEach(
     endpoints: readonly string[],
     request: HttpRequest,
@@ -174,6 +180,8 @@ export class HttpClient {
       },
       remainingMs: () => (this.remainingMs() < attemptMs ? 0 : this.remainingMs()),
     });
+    for (const result of this.clusterIds.size === 0 ? results : [])
+      if (result.kind === "failed" && isOtherCluster(result.rejection)) throw result.rejection;
     return results;
   }
 

@@ -9,6 +9,8 @@ import type { EndpointFailure } from "../../api/endpoints.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { connectedHost, unpin } from "../../lib/pinned_endpoint.ts";
 import { isLinkLocal } from "../../lib/hosts.ts";
+import { type ClusterIdentity, namesCluster } from "../../lib/connected_command.ts";
+import { clusterInStatus, clusterReportIn, otherCluster, wrongClusterError } from "../cluster_choice.ts";
 import { hasCode } from "../../lib/system_errors.ts";
 
 export interface HttpRequest {
@@ -36,7 +38,7 @@ export interface HttpResponse {
 export type Exchange =
   /** A node responded, with any status. */
   | { readonly kind: "answered"; readonly response: HttpResponse }
-  /** `rejection`: the certificate error, if any. */
+  /** `rejection`: an error that waiting does not end, such as that of a certificate or of another cluster. */
   | (FetchFailure & { readonly kind: "failed"; readonly rejection?: ProaError });
 
 export interface ExchangeLimits {
@@ -51,6 +53,8 @@ export interface Sender {
   readonly security?: Security | undefined;
   /** The `Authorization` header; null sends none. */
   readonly authorization?: string | null | undefined;
+  /** A response of another cluster fails the exchange, as a refused certificate does. Default: any cluster. */
+  readonly clusterId?: string | undefined;
   readonly platform?: Platform;
   /** Ends the exchange as a timeout does. */
   readonly closing?: AbortSignal;
@@ -66,8 +70,9 @@ export async function exchange(
   target: string,
   request: HttpRequest,
   limits: ExchangeLimits,
-  { security = plainHttp, authorization = null, platform = systemPlatform, closing }: Sender = {},
+  sender: Sender = {},
 ): Promise<Exchange> {
+  const { security = plainHttp, authorization = null, platform = systemPlatform, closing } = sender;
   const { clock } = platform;
   const { endpoint, address } = unpin(target);
   const startedAt = clock.now();
@@ -88,6 +93,11 @@ export async function exchange(
       signal: controller.signal,
     });
     cancelHeadersTimer();
+    const unverified = await checkCluster(target, { request, headers: response.headers }, limits, sender);
+    if (unverified !== null) {
+      abort(); // the body is not read
+      return unverified;
+    }
     const consumeBody = response.ok && response.headers.has("X-Proa-Node") ? request.take : undefined;
     if (consumeBody !== undefined && response.body !== null) {
       cancelTotalTimer();
@@ -132,6 +142,27 @@ export async function exchange(
     cancelHeadersTimer();
     cancelTotalTimer();
   }
+}
+
+/** Null if a response with `headers` may be used. Otherwise, the outcome that replaces the response. */
+async function checkCluster(
+  target: string,
+  { request, headers }: { readonly request: HttpRequest; readonly headers: Headers },
+  limits: ExchangeLimits,
+  { clusterId, ...sender }: Sender,
+): Promise<Exchange | null> {
+  if (clusterId === undefined || !headers.has("X-Proa-Node")) return null;
+  let found: ClusterIdentity | null = clusterReportIn(headers);
+  // Compatibility (0.6.0): only the status has the lineage.
+  if (found === null || (!found.lineage && clusterId.includes("-") && namesCluster(clusterId, found))) {
+    // Callers probe an endpoint right before each write, and a failed status must not hide the outcome of the write.
+    if (request.method !== "GET") return null;
+    const status = await exchange(target, requestOf("GET /api/status", {}), limits, sender);
+    if (status.kind === "failed" || status.response.status !== 200) return status;
+    found = clusterInStatus(status.response.body);
+  }
+  const rejection = wrongClusterError(clusterId, unpin(target).endpoint, found);
+  return rejection && { kind: "failed", sent: "maybe", cause: "other_cluster", reason: otherCluster.reason, rejection };
 }
 
 export type ProbeRoute = `GET /${"api/status" | "livez" | "readyz"}`;

@@ -12,10 +12,11 @@ import type { Security } from "../security.ts";
 import { endpointFailureIn, noResponse, RpcConnection, type RpcOutcome } from "./connection.ts";
 import { leaderUnknown, noAvailableNodeError, upgradeFailed } from "../call_errors.ts";
 import { outcomeError } from "../outcomes.ts";
-import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
+import { type ClusterChoice, otherCluster, wrongClusterError } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { type History, historyOf } from "../history_pin.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
+import { unpin } from "../../lib/pinned_endpoint.ts";
 import { pause } from "../../lib/sleep.ts";
 import { hasHostNames, resolveEndpoints } from "../host_names.ts";
 import type { HttpClient } from "../http/client.ts";
@@ -30,6 +31,8 @@ export interface EndpointRouterOptions {
   readonly platform: Platform;
   readonly security: Security;
   readonly clusters: ClusterChoice;
+  /** The only cluster whose nodes are used. Default: any cluster. */
+  readonly clusterId?: string | undefined;
   /** As in {@link RpcConnectionOptions}. */
   readonly authorization?: string | null | undefined;
   readonly space?: string | null | undefined;
@@ -399,7 +402,9 @@ export class EndpointRouter {
     if (outcome.kind !== "done") return endpointFailureIn(outcome);
     const report = parseNodeReport(outcome.response.body);
     if (report === null) return { cause: "not_proa", reason: "its status cannot be read" };
-    const { clusters } = this.options;
+    const { clusters, clusterId } = this.options;
+    const rejection = wrongClusterError(clusterId, unpin(endpoint).endpoint, report);
+    if (rejection !== null) return { ...otherCluster, rejection, isPermanent: true };
     clusters.record(endpoint, report);
     // Without a lineage, nothing would keep running work out of an unrelated cluster.
     if (report.lineage) clusters.recordMembers(report.cluster_id, report.servers.length);
