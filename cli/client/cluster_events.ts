@@ -4,6 +4,7 @@ import { clientOf } from "./client.ts";
 import { requestOf } from "../../src/api/build_request.ts";
 import { readServerEvents } from "../../src/api/server_events.ts";
 import type { QueryInput } from "../../src/api/types.ts";
+import { isOtherCluster } from "../../src/client/history_pin.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
 import { type ReceivedEvent, CausalTimeline, readEventJson } from "../../src/events/mod.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
@@ -36,6 +37,7 @@ interface Source extends EventServer {
 interface Failure {
   readonly text: string;
   readonly noSpace?: ProaError;
+  readonly rejection?: ProaError | undefined;
 }
 
 export class ClusterEvents {
@@ -100,6 +102,8 @@ export class ClusterEvents {
         return;
       }
       this.reportLoss(source, failure?.text ?? "has stopped");
+      const areAllLost = [...this.sources.values()].every(({ isLost }) => isLost);
+      if (areAllLost && isOtherCluster(failure?.rejection)) this.problem = failure.rejection;
     }
   }
 
@@ -130,7 +134,7 @@ export class ClusterEvents {
       });
     };
     const result = await client.ask(service, { ...requestOf("GET /v1/events", { query, headers }), take }, timeoutMs);
-    if (result.kind === "failed") return { text: `does not respond: ${result.reason}` };
+    if (result.kind === "failed") return { text: `does not respond: ${result.reason}`, rejection: result.rejection };
     const { status, body } = result.response;
     const error = status === 200 ? (lastError as ProaError | null) : parseServerError(body, status); // `take` has set it
     if (error?.code === "NO_SPACE") return { text: "does not host the space", noSpace: error };

@@ -62,7 +62,7 @@ export async function rotate({ overlap = 0, force, yes }: RequestOf<"cert rotate
       const admin = new Admin(() => clientOf(context, { deadline: performance.now() + attemptMs }));
       status = await (status === null ? admin.rotateCa({ replace, overlap_ms: overlap, force }) : admin.ca());
     } catch (error) {
-      if (!(error instanceof ProaError)) throw error;
+      if (!(error instanceof ProaError) || error.reason === "other_cluster") throw error;
       if (status !== null && overlap === 0 && error.exit === 8 && failure?.exit === 8) {
         output.note(
           "the old CA has ended, and with it the credentials of this command; check each node with proa doctor",

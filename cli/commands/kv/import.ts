@@ -118,7 +118,8 @@ async function showDryRun(
   const first = pairs.slice(0, shownMax).map(({ command }) => command.key);
   using client = libraryClient(context);
   const plan = await readPlan(client, { pairs, form, spool }, deletePrefix).catch((error: unknown) => {
-    if (error instanceof ProaError && deletePrefix === null) return error; // a file can be checked without a cluster
+    // A file can be checked without a cluster.
+    if (error instanceof ProaError && error.reason !== "other_cluster" && deletePrefix === null) return error;
     throw error;
   });
   const writes = plan instanceof ProaError ? pairs : plan.writes;
