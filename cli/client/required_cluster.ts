@@ -6,12 +6,11 @@ import type { Environment, Globals } from "../context.ts";
 import { type GlobalInput, resolveGlobals } from "../parser/global_options.ts";
 import { globalsInContext } from "./contexts.ts";
 import { endpointsOf } from "./endpoints.ts";
+import { clusterAt } from "./other_cluster.ts";
 import { securityOf } from "./security.ts";
-import { clusterReportIn } from "../../src/client/cluster_choice.ts";
 import { connectionVariable, readContexts } from "../../src/client/contexts.ts";
-import { probe } from "../../src/client/http/exchange.ts";
 import { namesCluster } from "../../src/lib/connected_command.ts";
-import { nullIfFailed, ProaError, unlessFailed } from "../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 
 /** The variables from which a command takes its connection, and a note for the user if they are not the shell's. */
@@ -24,9 +23,6 @@ const selectingVariables = [connectionVariable, "PROA_CONTEXT", "PROA_ENDPOINTS"
 const credentialVariables = ["PROA_CA", "PROA_CERT", "PROA_CERT_KEY", "PROA_USER", "PROA_PASSWORD", "PROA_TOKEN"];
 /** These variables describe one connection together, so they are used or ignored together. */
 export const variablesOfConnection = [...selectingVariables, ...credentialVariables];
-
-/** How long a connection may take to identify its cluster before another connection is preferred. Milliseconds. */
-const probeTimeoutMs = 2000;
 
 /**
  * Leaves out the variables of a shell that select another cluster. The command then uses only its flags, or else the saved
@@ -68,8 +64,7 @@ async function identifiesAs(clusterId: string, flags: GlobalInput, env: Environm
   if (globals === null) return null;
   const security = await securityOf({ globals, env });
   const probes = endpointsOf({ globals, env }).map(async (endpoint) => {
-    const response = await probe(endpoint, "GET /livez", probeTimeoutMs, { security }).catch(nullIfFailed);
-    const found = response === null ? null : clusterReportIn(response.headers);
+    const found = await clusterAt(endpoint, { security });
     return found === null ? null : namesCluster(clusterId, found);
   });
   // The first match decides, so that a node that hangs does not delay the command.

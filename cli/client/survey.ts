@@ -5,6 +5,7 @@ import { attemptOf, type EndpointFailure, failureOfError } from "../../src/api/e
 import type { HttpClient } from "../../src/client/http/client.ts";
 import { isNodeReport, parseNodeReport, type NodeReport } from "../../src/api/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
+import { isSameCluster } from "../../src/lib/connected_command.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import type { Exchange } from "../../src/client/http/exchange.ts";
 import { otherCluster } from "../../src/client/cluster_choice.ts";
@@ -63,7 +64,8 @@ export async function surveyDirectly(client: HttpClient, endpoints: readonly str
     );
     return unknown.map(({ service }) => service);
   });
-  const isForeign = ({ report }: Reply): boolean => report !== null && report.cluster_id !== known[0]?.cluster_id;
+  const isForeign = ({ report }: Reply): boolean =>
+    report !== null && !known.every((own) => isSameCluster(own, report));
   const learned = await queryAll(client, [...new Set(others)]);
   const all = [
     ...replies,
@@ -97,7 +99,7 @@ function withoutOtherClusters({ clusters, platform }: HttpClient, replies: reado
   for (const { endpoint, report } of replies) if (report !== null) clusters?.record(endpoint, report);
   clusters?.choose();
   const now = platform.clock.now();
-  if (replies.some(({ report }) => report !== null && report.leader !== null && clusters?.isChosen(report.cluster_id)))
+  if (replies.some(({ report }) => report !== null && report.leader !== null && clusters?.isChosen(report)))
     clusters?.onServed();
   else clusters?.onFailed({ startedAt: now, now });
   return replies.map((reply) => {

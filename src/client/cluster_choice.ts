@@ -2,7 +2,7 @@
  * Decides which cluster a client belongs to if its endpoints lead to several, so that it never mixes their data. A client
  * follows a recovery of its cluster once that cluster has stopped serving, and never returns to it.
  */
-import { type ClusterIdentity, namesCluster, shortClusterId } from "../lib/connected_command.ts";
+import { type ClusterIdentity, isSameCluster, namesCluster, shortClusterId } from "../lib/connected_command.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
 import { proa, ProaError } from "../lib/errors.ts";
 import type { EndpointFailure } from "../api/endpoints.ts";
@@ -60,7 +60,15 @@ export interface ChoiceListener {
   onRecovery(endpoint: string): void;
 }
 
-type Group = readonly (readonly [endpoint: string, clusterId: string])[];
+/** What the responses have shown about one cluster. There is one object for each cluster. */
+interface Cluster extends ClusterIdentity {
+  lineage?: string;
+  /** The ids of the clusters that it continues, if it was recovered. */
+  origins?: readonly string[];
+  memberCount?: number;
+}
+
+type Group = readonly (readonly [endpoint: string, cluster: Cluster])[];
 
 /** A cluster that serves no request for a shorter time may only be electing a leader. Milliseconds. */
 const lostAfterMs = 3000;
@@ -68,20 +76,17 @@ const lostAfterMs = 3000;
 export class ClusterChoice {
   /** Whether all endpoints have had a chance to respond. */
   hasSurveyed = false;
-  /** The cluster id that each configured endpoint reported last. */
-  private readonly reported = new Map<string, string>();
+  private readonly known: Cluster[] = [];
+  /** The cluster that each configured endpoint reported last. */
+  private readonly reported = new Map<string, Cluster>();
   /** For each configured endpoint, itself or the pinned endpoints of its addresses. */
   private readonly endpoints: Map<string, readonly string[]>;
-  private readonly memberCounts = new Map<string, number>();
-  private readonly lineages = new Map<string, string>();
-  /** For each recovered cluster, the ids of the clusters that it continues. */
-  private readonly origins = new Map<string, readonly string[]>();
-  /** The cluster id of each endpoint that responded with a recovery since the chosen cluster last served. */
-  private readonly recoveries = new Map<string, string>();
+  /** The cluster of each endpoint that responded with a recovery since the chosen cluster last served. */
+  private readonly recoveries = new Map<string, Cluster>();
   /** Recoveries beside which the chosen cluster has served. They lack its later writes. */
-  private readonly forks = new Set<string>();
+  private readonly forks = new Set<Cluster>();
   private readonly named = new Set<string>();
-  private chosen: string | null = null;
+  private chosen: Cluster | null = null;
   private hasFollowedRecovery = false;
   private failingSince: number | null = null;
 
@@ -105,34 +110,45 @@ export class ClusterChoice {
   }
 
   /** Only a configured endpoint counts towards a majority. A recovery is also followed to an address that a node listed. */
-  record(endpoint: string, { cluster_id: id, lineage, recovered_from: origins }: ClusterReport): void {
-    if (this.endpoints.has(unpin(endpoint).endpoint)) this.reported.set(endpoint, id);
-    if (lineage) this.lineages.set(id, lineage);
-    if (origins !== undefined) this.origins.set(id, origins);
-    if (this.origins.has(id)) this.recoveries.set(endpoint, id);
+  record(endpoint: string, report: ClusterReport): void {
+    const cluster = this.clusterOf(report, endpoint);
+    if (this.endpoints.has(unpin(endpoint).endpoint)) this.reported.set(endpoint, cluster);
+    if (report.lineage) cluster.lineage = report.lineage;
+    if (report.recovered_from !== undefined) cluster.origins = report.recovered_from;
+    if (cluster.origins !== undefined) this.recoveries.set(endpoint, cluster);
     else this.recoveries.delete(endpoint);
-    if (this.isOutdated(id)) this.nameForeign(endpoint, true);
+    if (this.isOutdated(cluster)) this.nameForeign(endpoint, true);
   }
 
-  recordMembers(clusterId: string, count: number): void {
-    this.memberCounts.set(clusterId, count);
+  recordMembers(identity: ClusterIdentity, count: number): void {
+    this.clusterOf(identity).memberCount = count;
+  }
+
+  /** A response without a lineage fits several clusters. The earlier response of its endpoint then decides. */
+  private clusterOf(identity: ClusterIdentity, endpoint = ""): Cluster {
+    const candidates = [this.reported.get(endpoint), this.chosen, ...this.known];
+    const found = candidates.find((cluster) => cluster && isSameCluster(cluster, identity));
+    if (found) return found;
+    const cluster = { cluster_id: identity.cluster_id };
+    this.known.push(cluster);
+    return cluster;
   }
 
   /** Records that the chosen cluster has a node that serves. */
   onServed(): void {
     this.failingSince = null;
-    for (const id of this.recoveries.values()) if (this.continuesChosen(id)) this.forks.add(id);
+    for (const cluster of this.recoveries.values()) if (this.continuesChosen(cluster)) this.forks.add(cluster);
     this.recoveries.clear();
   }
 
   /** Records that no node of the chosen cluster has served between two times. Returns whether the choice has changed. */
   onFailed({ startedAt, now }: { readonly startedAt: number; readonly now: number }): boolean {
     this.failingSince ??= startedAt;
-    const successors = [...this.recoveries].filter(([, id]) => this.continuesChosen(id) && !this.forks.has(id));
-    const [[endpoint, id] = []] = successors;
-    if (endpoint === undefined || id === undefined || now - this.failingSince < lostAfterMs) return false;
-    if (successors.some(([, other]) => other !== id)) return false; // two nodes were recovered, and only one may stay
-    [this.chosen, this.hasFollowedRecovery, this.failingSince] = [id, true, null];
+    const successors = [...this.recoveries].filter(([, cluster]) => this.mayFollow(cluster));
+    const [[endpoint, cluster] = []] = successors;
+    if (endpoint === undefined || cluster === undefined || now - this.failingSince < lostAfterMs) return false;
+    if (successors.some(([, other]) => other !== cluster)) return false; // two nodes were recovered, and only one may stay
+    [this.chosen, this.hasFollowedRecovery, this.failingSince] = [cluster, true, null];
     this.listener?.onRecovery(endpoint);
     return true;
   }
@@ -144,26 +160,27 @@ export class ClusterChoice {
 
   /** The cluster that the client uses; null before the first choice. */
   get identity(): ClusterIdentity | null {
-    return this.chosen === null ? null : { cluster_id: this.chosen, lineage: this.lineages.get(this.chosen) };
+    return this.chosen;
   }
 
-  isChosen(clusterId: string): boolean {
-    return clusterId === this.chosen;
+  isChosen(identity: ClusterIdentity): boolean {
+    return this.chosen !== null && isSameCluster(identity, this.chosen);
   }
 
   /** Whether {@link choose} may be called now, and would choose this cluster. */
-  isSettled(clusterId: string): boolean {
-    return clusterId === (this.hasMajority ? this.groups[0]?.[0]?.[1] : this.chosen);
+  isSettled(identity: ClusterIdentity): boolean {
+    const settled = (this.hasMajority ? this.groups[0]?.[0]?.[1] : this.chosen) ?? null;
+    return settled !== null && isSameCluster(identity, settled);
   }
 
   /**
-   * Why `endpoint` must not be used; null if it may. `clusterId` is what the endpoint has reported, and is needed for an
+   * Why `endpoint` must not be used; null if it may. `identity` is what the endpoint has reported, and is needed for an
    * address that a node listed. Throws as {@link choose} does.
    */
-  failureOf(endpoint: string, clusterId?: string): EndpointFailure | null {
+  failureOf(endpoint: string, identity?: ClusterIdentity): EndpointFailure | null {
     this.choose();
-    const reported = this.reported.get(endpoint) ?? clusterId;
-    return reported === undefined || this.chosen === null || reported === this.chosen ? null : otherCluster;
+    const reported = this.reported.get(endpoint) ?? identity;
+    return reported === undefined || this.chosen === null || this.isChosen(reported) ? null : otherCluster;
   }
 
   /**
@@ -182,10 +199,9 @@ export class ClusterChoice {
       });
     }
     if (this.chosen === null || this.hasMajority || this.isReplaced) this.chosen = first[0]?.[1] ?? null;
-    for (const [address, id] of this.reported) {
-      const mayFollow = this.continuesChosen(id) && !this.forks.has(id);
-      if (id !== this.chosen && !mayFollow && !this.isOutdated(id)) this.nameForeign(address, false);
-    }
+    for (const [address, cluster] of this.reported)
+      if (cluster !== this.chosen && !this.mayFollow(cluster) && !this.isOutdated(cluster))
+        this.nameForeign(address, false);
   }
 
   private nameForeign(endpoint: string, isOutdated: boolean): void {
@@ -193,24 +209,24 @@ export class ClusterChoice {
     this.named.add(endpoint);
   }
 
-  /** The lineage is compared too, because empty nodes derive the id of an earlier cluster again. */
-  private continuesChosen(id: string): boolean {
-    const { chosen } = this;
-    if (chosen === null || this.origins.get(id)?.includes(chosen) !== true) return false;
-    const own = this.lineages.get(chosen);
-    const other = this.lineages.get(id);
-    return own === undefined || other === undefined || own === other;
+  private mayFollow(cluster: Cluster): boolean {
+    return this.continuesChosen(cluster) && !this.forks.has(cluster);
   }
 
-  private isOutdated(id: string): boolean {
-    return this.origins.get(this.chosen ?? "")?.includes(id) === true;
+  /** A recovery keeps the lineage. */
+  private continuesChosen({ origins = [], lineage }: Cluster): boolean {
+    return origins.some((id) => this.isChosen({ cluster_id: id, lineage }));
+  }
+
+  private isOutdated({ cluster_id: id }: Cluster): boolean {
+    return this.chosen?.origins?.includes(id) === true;
   }
 
   /** After a recovery, most endpoints may be those of the lost site. Only a restore there can replace the chosen cluster. */
-  private isEligible(id: string): boolean {
-    if (this.isOutdated(id)) return false;
-    if (!this.hasFollowedRecovery || id === this.chosen) return true;
-    return this.lineages.has(id) && this.lineages.get(id) === this.lineages.get(this.chosen ?? "");
+  private isEligible(cluster: Cluster): boolean {
+    if (this.isOutdated(cluster)) return false;
+    if (!this.hasFollowedRecovery || cluster === this.chosen) return true;
+    return cluster.lineage !== undefined && cluster.lineage === this.chosen?.lineage;
   }
 
   /**
@@ -219,15 +235,18 @@ export class ClusterChoice {
    */
   private get isReplaced(): boolean {
     const [group = [], ...others] = this.groups;
-    const members = this.memberCounts.get(this.chosen ?? "") ?? Infinity;
-    return others.length === 0 && this.memberCounts.has(group[0]?.[1] ?? "") && 2 * sizeOf(group) > members;
+    const successor = group[0]?.[1];
+    if (others.length > 0 || successor === undefined) return false;
+    // A cluster with the same id has the same peer addresses, so it has taken the place of the chosen cluster.
+    if (successor.cluster_id === this.chosen?.cluster_id) return true;
+    return successor.memberCount !== undefined && 2 * sizeOf(group) > (this.chosen?.memberCount ?? Infinity);
   }
 
   /** The endpoints of each cluster that can be chosen, the largest group first. */
   private get groups(): readonly Group[] {
-    const ids = [...new Set(this.reported.values())].filter((id) => this.isEligible(id));
-    return ids
-      .map((id) => [...this.reported].filter(([, other]) => other === id))
+    return [...new Set(this.reported.values())]
+      .filter((cluster) => this.isEligible(cluster))
+      .map((cluster) => [...this.reported].filter(([, other]) => other === cluster))
       .sort((a, b) => sizeOf(b) - sizeOf(a));
   }
 }

@@ -27,10 +27,20 @@ export function forCluster(command: SuggestedCommand, clusterId: string): Sugges
   return withFlags(command, [["--cluster-id", shortClusterId({ cluster_id: clusterId })]]);
 }
 
-/** Whether a value of `--cluster-id` names the cluster. A lineage that one side lacks is not compared. */
+/** {@link isSameCluster} for a value of `--cluster-id`, which has only the start of each part. */
 export function namesCluster(text: string, { cluster_id: id, lineage }: ClusterIdentity): boolean {
   const [idStart = "", lineageStart = ""] = text.split("-");
   return id.startsWith(idStart) && (lineage?.startsWith(lineageStart) ?? true);
+}
+
+/** The whole id and lineage, in the form of `--cluster-id`. */
+export function fullClusterId({ cluster_id: id, lineage }: ClusterIdentity): string {
+  return lineage ? `${id}-${lineage}` : id;
+}
+
+/** The rule for all comparisons of clusters: the ids are equal, and so are the lineages if both are known. */
+export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
+  return a.cluster_id === b.cluster_id && (!a.lineage || !b.lineage || a.lineage === b.lineage);
 }
 
 /** The commands in `hint`. */

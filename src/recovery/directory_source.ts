@@ -24,7 +24,7 @@ export function directorySource(
   runtime: DirectoryLocation["runtime"],
   data: string,
   { only, version, scratch }: { readonly only: string | null; readonly version: string; readonly scratch: string },
-): SnapshotSource {
+): SnapshotSource & { readonly survivor: Survivor } {
   rejectIncompleteRecovery(data, "repair"); // each store of an interrupted repair is intact
   const directory = resolve(data);
   // A node that started meanwhile would delete segments.
@@ -37,6 +37,7 @@ export function directorySource(
   const names = found.survivor.store.spaces.list.map(({ name }) => name);
   const hosted = [{ space: { name: defaultSpace, id: 0 }, survivor: found.survivor }, ...found.spaces];
   return {
+    survivor: found.survivor,
     otherSpaces: () => Promise.resolve(names),
     recipients: () => recipientsIn(found.survivor.store.records),
     async read(name, onChunk) {

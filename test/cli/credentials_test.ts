@@ -1,6 +1,7 @@
 /** The credentials of a context go only to its own cluster, whichever way a command finds other nodes. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { connect } from "../../src/connect.ts";
 import { readNodeFile, writeNodeFile } from "../../src/host/node_file.ts";
 import { type NodeHandle, startNode } from "../../src/mod.ts";
 import { readIdentity } from "../../src/storage/mod.ts";
@@ -20,29 +21,39 @@ interface Site {
   readonly remote: string;
   /** The node in `data`. */
   readonly node: NodeHandle;
-  /** Makes `remote` a node of the cluster in `data`. */
-  joinRemote(): void;
+  /** Gives `remote` the cluster id of `data`, and by default its lineage too. */
+  joinRemote(lineage?: string): void;
   /** The distinct `Authorization` headers that `local` has received since the last call. */
   received(): readonly (string | undefined)[];
 }
 
-async function withSite(body: (site: Site) => Promise<void>): Promise<void> {
+async function withSite(body: (site: Site) => Promise<void>, { hasLineage = false } = {}): Promise<void> {
   const headers: (string | undefined)[] = [];
   let [localCluster, remoteCluster] = ["", "other"];
-  const denial = (cluster: string): Reaction =>
-    refusal(401, { code: "UNAUTHORIZED", exit: 8 }, { "X-Proa-Cluster": cluster });
+  let localLineage = "";
+  let remoteLineage = "";
+  const denial = (cluster: string, lineage: string): Reaction =>
+    refusal(401, { code: "UNAUTHORIZED", exit: 8 }, { "X-Proa-Cluster": cluster, "X-Proa-Lineage": lineage });
   const stubs = [
     foreignNode((request) => {
       headers.push(request.headers.authorization);
-      return denial(localCluster);
+      return denial(localCluster, localLineage);
     }),
-    foreignNode(() => denial(remoteCluster)),
+    foreignNode(() => denial(remoteCluster, remoteLineage)),
   ];
   await withServers(stubs, ({ endpoint: local }, { endpoint: remote }) =>
     inTempDirectory(async (HOME) => {
       const data = join(HOME, "data");
       const [first, second, third] = [await desertedEndpoint(), await desertedEndpoint(), await desertedEndpoint()];
-      await using node = await startNode({ data, id: 1, servers: `1,${first},${second};2,${third},${local}` });
+      // Without its second voter, a cluster commits nothing, and so has no lineage.
+      const servers = `1,${first},${second}${hasLineage ? "" : `;2,${third},${local}`}`;
+      await using node = await startNode({ data, id: 1, servers });
+      if (hasLineage) {
+        using client = connect({ endpoints: [second], timeoutMs: 30_000 });
+        await client.put("k", "v");
+        await client.admin.addLearner({ id: 2, replicate: third, service: local });
+        localLineage = (await client.admin.status()).lineage;
+      }
       writeNodeFile(data, { ...readNodeFile(data), localService: local });
       localCluster = readIdentity(data).clusterId;
       await body({
@@ -51,7 +62,10 @@ async function withSite(body: (site: Site) => Promise<void>): Promise<void> {
         local,
         remote,
         run: commandsWith({ cwd: HOME, env: { HOME } }),
-        joinRemote: () => void (remoteCluster = localCluster),
+        joinRemote(lineage = localLineage) {
+          remoteCluster = localCluster;
+          remoteLineage = lineage;
+        },
         received: () => [...new Set(headers.splice(0).filter((header) => header !== undefined))],
       });
     }),
@@ -105,6 +119,28 @@ test("the nodes of a data directory get the credentials of flags, of variables, 
     joinRemote();
     await expectSent("proa", basic("ada:secret"));
   }));
+
+test("a cluster with the same id and another lineage gets no credentials of a context", () =>
+  withSite(
+    async ({ HOME, run, node, local, remote, received, joinRemote }) => {
+      await run(`PROA_PASSWORD=secret proa context add remote -e ${remote} --user ada`);
+      const receivedFrom = async (command: () => Promise<unknown>) => {
+        joinRemote("f".repeat(32));
+        await command();
+        const ofTwin = received();
+        joinRemote();
+        await command();
+        return [ofTwin, received()];
+      };
+      const expected = [[], [basic("ada:secret")]];
+      const shell = () => executable(["shell"], { env: { HOME }, stdin: `get a -e ${local}\n` });
+      expect(await receivedFrom(shell)).toEqual(expected);
+      expect(await receivedFrom(() => run("proa node status --data data"))).toEqual(expected);
+      await node.stop();
+      expect(await receivedFrom(() => run("proa node repair --data data --yes"))).toEqual(expected);
+    },
+    { hasLineage: true },
+  ));
 
 test("a repair uses a context that names only the stopped node", () =>
   withSite(async ({ run, node, received }) => {

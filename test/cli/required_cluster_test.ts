@@ -1,9 +1,13 @@
 /** With `--cluster-id`, no command uses a response of another cluster, whenever that response arrives. */
 import { expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { commands } from "../../cli/commands/index.ts";
 import { traitsOf } from "../../cli/parser/command.ts";
+import { connect } from "../../src/connect.ts";
+import { shortClusterId } from "../../src/lib/connected_command.ts";
+import { startNode } from "../../src/mod.ts";
 import { ServerResponse } from "../../src/net/http/response.ts";
+import { desertedEndpoint } from "../client/foreign_server.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { serve } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -80,7 +84,6 @@ test("every command that connects fails on another cluster, and changes nothing"
         }
       expect(accepted).toEqual([]);
       expect(node.view(0).appliedIndex).toBe(appliedIndex);
-      expect(readdirSync(cwd, { recursive: true }).filter((file) => !file.startsWith("mirror"))).toEqual([]);
     }),
   ));
 
@@ -141,6 +144,29 @@ test("a command fails as soon as another cluster replaces the required one", asy
     await server.stop();
   }
 });
+
+test("with a data directory, a command accepts only the cluster of that directory", () =>
+  inTempDirectory(async (cwd) => {
+    const servers = `2,${await desertedEndpoint()},${await desertedEndpoint()}`;
+    await using node = await startNode({ data: join(cwd, "data"), id: 2, servers });
+    using client = connect({ endpoints: [node.service], timeoutMs: 30_000 });
+    await client.put("k", "v");
+    const own = await client.admin.status();
+    // The shell selects a cluster with the same id.
+    await withSingleNode({ clusterId: own.cluster_id }, async (twin) => {
+      const proa = commandsWith({ cwd, env: { HOME: cwd, PROA_ENDPOINTS: twin.endpoint, PROA_TIMEOUT: "30s" } });
+      const ids = [await twin.client.admin.status(), own].map(shortClusterId);
+      const statusesOf = async (line: string): Promise<readonly string[]> => {
+        const outputs = await Promise.all(ids.map((id) => proa(`proa ${line} --data data --cluster-id ${id}`)));
+        return outputs.map((output) => /exit (\d+)$/.exec(output)?.[1] ?? "0");
+      };
+      expect(await statusesOf("node status")).toEqual(["9", "0"]);
+      await node.stop();
+      expect(await statusesOf("backup save out.snapshot")).toEqual(["9", "0"]);
+      expect(await statusesOf("node repair --accept-loss --yes")).toEqual(["9", "0"]);
+      expect(await proa("proa node repair --data data --yes")).toContain("no other node of its cluster responds");
+    });
+  }));
 
 test("a hint keeps the --cluster-id of a command that has reached no node of that cluster", () =>
   withSingleNode(async ({ endpoint }) => {

@@ -11,7 +11,7 @@ function scene(first = { a: old, b: old, c: old, d: old }) {
   const respond = (reports): string => {
     for (const [endpoint, report] of Object.entries(reports)) choice.record(endpoint, report);
     choice.choose();
-    return ["old", "new", "other"].find((id) => choice.isChosen(id));
+    return ["old", "new", "other"].find((id) => choice.isChosen({ cluster_id: id }));
   };
   const failFor = (ms: number): string => {
     choice.onFailed({ startedAt: now, now: (now += ms) });
@@ -29,6 +29,21 @@ test("a client follows a recovery once its cluster has failed for longer than an
     expect([respond({ a: old, b: old, c: old }), failFor(60_000)]).toEqual(["new", "new"]);
     expect(choice.failureOf("a")?.cause).toBe("other_cluster");
   }
+});
+
+test("clusters with the same id and different lineages are not mixed", () => {
+  const twin = { ...old, lineage: "theirs" };
+  const { choice, respond } = scene({ a: old, b: old, c: old, d: twin });
+  respond({ d: { cluster_id: "old" } }); // as in the headers of 0.6.0
+  expect([choice.failureOf("a"), choice.failureOf("d")?.cause]).toEqual([null, "other_cluster"]);
+  expect(choice.failureOf("listed", twin)?.cause).toBe("other_cluster");
+  expect(() => scene({ a: old, b: twin })).toThrow("different clusters");
+});
+
+test("a client moves to a cluster with the same id that has replaced its only node", () => {
+  const { choice, respond } = scene({ a: old });
+  respond({ a: { ...old, lineage: "theirs" } });
+  expect(choice.identity.lineage).toBe("theirs");
 });
 
 test("a client that began in a recovered cluster does not move to the returning site", () => {

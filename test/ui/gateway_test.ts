@@ -191,7 +191,7 @@ test("the member list follows added, removed and foreign nodes", async () => {
   const nodes = new Map<string, { readonly node_id: number; readonly cluster_id: string }>();
   let listed = [1, 2];
   for (const id of [1, 2, 3]) nodes.set(`host${id}:5001`, { node_id: id, cluster_id: "ours" });
-  const members = new Members("ours", ["host1:5001"], (endpoints) => {
+  const members = new Members({ cluster_id: "ours", lineage: "ours" }, ["host1:5001"], (endpoints) => {
     const servers = listed.map((id) => ({ id, service: `host${id}:5001` }));
     const replies = endpoints.map((endpoint) => {
       const report = nodes.has(endpoint) ? { ...nodes.get(endpoint), servers, commit_index: 1, removed: false } : null;
@@ -205,6 +205,8 @@ test("the member list follows added, removed and foreign nodes", async () => {
   expect(await refreshed()).toBe("host1:5001,host3:5001");
   nodes.delete("host1:5001");
   expect(await refreshed()).toBe("host3:5001,host1:5001");
-  nodes.set("host1:5001", { node_id: 1, cluster_id: "other" });
-  expect(await refreshed()).toBe("host3:5001");
+  for (const foreign of [{ cluster_id: "other" }, { cluster_id: "ours", lineage: "theirs" }]) {
+    nodes.set("host1:5001", { node_id: 1, ...foreign });
+    expect(await refreshed()).toBe("host3:5001");
+  }
 });

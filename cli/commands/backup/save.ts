@@ -6,6 +6,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { clusterSource } from "../../../src/recovery/cluster_source.ts";
 import { sizeText, snapshotInfo } from "./metadata.ts";
 import { directorySource } from "../../../src/recovery/directory_source.ts";
+import { wrongClusterError } from "../../../src/client/cluster_choice.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { nodeDirectoryOf } from "../../config/resolve.ts";
 import { clusterAccessOf } from "../../client/client.ts";
@@ -20,6 +21,7 @@ import {
 } from "../../../src/recovery/backup.ts";
 import { spaceFileName } from "../../../src/recovery/backup_location.ts";
 import { parseRecipients } from "../../../src/service/backup/encryption.ts";
+import { recordedLineage } from "../../../src/service/cluster/lineage.ts";
 import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
 
 export async function saveSnapshot(
@@ -45,7 +47,7 @@ export async function saveSnapshot(
   const found =
     data === undefined
       ? clusterSource(consistency, clusterAccessOf(context))
-      : directorySource(context.runtime, data, { only, version: productVersion, scratch });
+      : sourceIn(data, { only, scratch }, context);
   const source = recipients === null ? found : { ...found, recipients: () => recipients };
   const { saved, missing } = await (all ? saveAll : saveOne)(file, source, context).finally(() => found.close?.());
   const { length } = source.recipients();
@@ -58,6 +60,21 @@ export async function saveSnapshot(
     `The backup is incomplete: ${missingText(missing)}`,
     { hint: `everything else was saved; to save a missing space, try --space NAME with ${alternative}` },
   );
+}
+
+/** Throws DATA_FOREIGN if the directory is not of the cluster in `--cluster-id`. */
+function sourceIn(
+  data: string,
+  options: { readonly only: string | null; readonly scratch: string },
+  { runtime, authentication }: Context,
+): SnapshotSource {
+  const source = directorySource(runtime, data, { ...options, version: productVersion });
+  const { identity, store } = source.survivor;
+  const cluster = { cluster_id: identity.clusterId, lineage: recordedLineage(store.records) };
+  const wrongCluster = wrongClusterError(authentication.clusterId, data, cluster);
+  if (wrongCluster === null) return source;
+  source.close?.();
+  throw wrongCluster;
 }
 
 /** Throws one error that names the losses of every space. */

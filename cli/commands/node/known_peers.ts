@@ -1,28 +1,35 @@
 /** Finds the other members of a node's cluster without the node. Every source may be lost or outdated, so all are read. */
 import { formatHostPort } from "../../../src/api/server_list.ts";
+import type { Security } from "../../../src/client/security.ts";
 import { readNodeFile } from "../../../src/host/node_file.ts";
 import { membersDirectory } from "../../../src/host/state_paths.ts";
 import { unlessFailed } from "../../../src/lib/errors.ts";
 import type { Server } from "../../../src/raft/mod.ts";
 import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
 import { membershipsOf } from "../../../src/server/checks/content_rules.ts";
+import { readCommitted } from "../../../src/server/checks/store_rules.ts";
 import { recordedPeerAddresses } from "../../../src/server/founding.ts";
 import { readJoinedServers } from "../../../src/server/join.ts";
 import { PkiDirectory } from "../../../src/server/managed/pki_directory.ts";
 import type { NodeSettingValues } from "../../../src/server/node_settings.ts";
 import { readStartRecord } from "../../../src/server/start_record.ts";
+import { recordedLineage } from "../../../src/service/cluster/lineage.ts";
 import {
   closingAfter,
   inspectDirectory,
   isEtcdMemberDirectory,
   obstaclesOf,
   readIdentity,
+  type StoredLog,
   storedSnapshots,
 } from "../../../src/storage/mod.ts";
-import type { RecordedCluster } from "../../client/other_cluster.ts";
+import { clusterAt, type RecordedCluster } from "../../client/other_cluster.ts";
 import type { Context } from "../../context.ts";
 
 export type Addresses = Partial<Pick<NodeSettingValues, "servers" | "join">>;
+
+/** The empty entry of the first leader, and the entry that sets the lineage. */
+const foundingEntries = 2;
 
 /** Where node `id` and the other members serve requests. Only for a process that runs no node. */
 export function knownAddresses(
@@ -41,17 +48,39 @@ export function knownAddresses(
   return { own, peers: [...new Set(all)].filter((address) => !own.includes(address)) };
 }
 
-/** The cluster of the node in `directory`, including that node. Does not read its log, which may be in use. */
-export function recordedCluster(directory: string, context: Context): RecordedCluster {
+/**
+ * The cluster of the node in `directory`, including that node. The lineage comes from the node if it runs and responds under
+ * `security`, because reading the data takes as long as a start.
+ */
+export function recordedCluster(directory: string, security: Security, context: Context): RecordedCluster {
   const node = readNodeFile(directory);
   return {
     clusterId: unlessFailed(() => readIdentity(directory))?.clusterId,
+    async lineage() {
+      const reported = node && (await clusterAt(node.localService ?? node.service, { security }));
+      return reported?.lineage ?? storedLineage(directory, context);
+    },
     addresses: [
       ...(node === null ? [] : [node.service, node.localService ?? node.service]),
       ...peersInFiles(directory, context),
       ...serversInFiles(directory).map(({ service }) => service),
     ],
   };
+}
+
+/** The lineage in the committed state of a data directory; null if it has none yet, or if it cannot be read. */
+export function storedLineage(directory: string, { runtime }: Context): string | null {
+  const read = (log: StoredLog): string | null => {
+    const committed = log.committed(0)?.index ?? 0;
+    const lineageAt = (index: number): string | null =>
+      readCommitted(log, ({ records }) => recordedLineage(records), index);
+    // Most directories have it in the snapshot or in the first entries, so a later entry may be corrupt.
+    const early = Math.min(committed, (log.state(0)?.snapshot.index ?? 0) + foundingEntries);
+    return lineageAt(early) ?? (early < committed ? lineageAt(committed) : null);
+  };
+  return unlessFailed(() =>
+    inspectDirectory({ runtime, directory, scratch: scratchDirectory(), isLocked: true }, read),
+  );
 }
 
 /** The service addresses that the settings of node `id` name. */

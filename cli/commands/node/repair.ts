@@ -4,6 +4,8 @@ import { nodeDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { canAsk, confirmAtTerminal, requireConfirmation } from "../../input/confirmation.ts";
 import { clusterAccessOf } from "../../client/client.ts";
+import { wrongClusterError } from "../../../src/client/cluster_choice.ts";
+import { isOtherCluster } from "../../../src/client/history_pin.ts";
 import { nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
 import { acceptLoss, type LossRequest, type PossibleLoss } from "../../../src/recovery/accept_loss.ts";
 import { identityForRepair } from "../../../src/recovery/local_repair.ts";
@@ -19,6 +21,7 @@ import { findNode, stopNode, restartCommand } from "../../../src/host/node_proce
 import { verifiedProcess } from "./subcommands.ts";
 import { configFlagOf } from "../../config/config_file.ts";
 import type { RequestOf } from "../index.ts";
+import { storedLineage } from "./known_peers.ts";
 import { connectToPeers } from "./repair_connection.ts";
 import { rememberHosts } from "../../client/node_hosts.ts";
 
@@ -30,13 +33,19 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
   const directory = resolve(settings.data);
   const next = `start the node as usual, for example: ${restartCommand(settings.data)}${configFlagOf(flags.config)}`;
   const identity = identityForRepair({ runtime, directory });
+  const node = { nodeId: identity.nodeId, cluster_id: identity.clusterId, lineage: storedLineage(directory, given) };
+  const wrongCluster = wrongClusterError(given.authentication.clusterId, directory, node);
+  if (wrongCluster !== null) throw wrongCluster;
   const connect = async (): Promise<Pick<RepairRequest, "clientFor" | "timeoutMs" | "survey">> => {
-    const context = await connectToPeers({ ...settings, data: directory }, identity, given);
+    const context = await connectToPeers({ ...settings, data: directory }, node, given);
     const access = clusterAccessOf(context);
     return {
       ...access,
       async survey(space) {
-        const { reports } = await survey(access.clientFor(space), endpointsOf(context));
+        const { reports } = await survey(access.clientFor(space), endpointsOf(context)).catch((error: unknown) => {
+          if (!isOtherCluster(error)) throw error;
+          return { reports: [] }; // the repair reports that no node of its cluster responds
+        });
         rememberHosts(reports, given); // for the errors that name other nodes
         return reports;
       },
@@ -55,9 +64,9 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
     ...(await connect()),
     async stopNode() {
       await confirmAtTerminal(flags, output, () => {
-        const node = findNode(runtime, directory);
-        if (node === null) return null;
-        verifiedProcess(directory, node);
+        const running = findNode(runtime, directory);
+        if (running === null) return null;
+        verifiedProcess(directory, running);
         return `Stop node ${identity.nodeId}, and replace its data in ${directory} by a copy from the cluster?`;
       });
       await stopIfRunning(directory, runtime);

@@ -2,6 +2,7 @@
 import { rootRole } from "../../../src/auth/rules.ts";
 import type { Authentication } from "../../../src/client/credentials.ts";
 import { plainHttp, type Security } from "../../../src/client/security.ts";
+import { type ClusterIdentity, fullClusterId } from "../../../src/lib/connected_command.ts";
 import { nullIfFailed, unlessFailed } from "../../../src/lib/errors.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import { validFor } from "../../../src/net/tls/member_certificate.ts";
@@ -10,7 +11,7 @@ import { authorityInData } from "../../../src/recovery/local_repair.ts";
 import { corruptPkiFiles } from "../../../src/server/managed/corrupt_pki.ts";
 import { PkiDirectory } from "../../../src/server/managed/pki_directory.ts";
 import { inheritedSecurity } from "../../../src/server/recorded_security.ts";
-import { type Identity, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
+import { isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
 import { clientOf } from "../../client/client.ts";
 import { hasContext } from "../../client/contexts.ts";
 import { endpointsOf, explicitEndpoints } from "../../client/endpoints.ts";
@@ -30,16 +31,27 @@ interface Route {
 /** Long enough for the download of a large store. */
 const certificateLifetimeMs = 86_400_000;
 
-/** Returns a context with the endpoints of the other members, and with credentials for them. */
-export async function connectToPeers(settings: Settings, identity: Identity, context: Context): Promise<Context> {
-  const routes = await routesOf(settings, identity, context);
+/** The node that is repaired. */
+export interface RepairedNode extends ClusterIdentity {
+  readonly nodeId: number;
+}
+
+/** Returns a context with the endpoints of the other members and credentials for them. It uses no other cluster. */
+export async function connectToPeers(settings: Settings, node: RepairedNode, given: Context): Promise<Context> {
+  // If the directory does not show its lineage, the lineage in --cluster-id still applies.
+  const lineage = node.lineage ?? given.authentication.clusterId?.split("-")[1];
+  const context = {
+    ...given,
+    authentication: { ...given.authentication, clusterId: fullClusterId({ ...node, lineage }) },
+  };
+  const routes = await routesOf(settings, node, context);
   const use = ({ endpoints, authentication }: Route): Context => ({
     ...context,
     globals: { ...context.globals, endpoints },
     authentication,
   });
   for (const route of routes) {
-    const found = await peersAt(use(route), settings.data, identity);
+    const found = await peersAt(use(route), settings.data, node);
     if (found.length > 0) return use({ ...route, endpoints: found });
   }
   return routes[0] === undefined ? context : use(routes[0]);
@@ -49,7 +61,8 @@ export async function connectToPeers(settings: Settings, identity: Identity, con
  * The routes to try, in order. Flags and variables win over the data directory. The current context comes last, and its
  * credentials go to the recorded peers only if it leads to their cluster.
  */
-async function routesOf(settings: Settings, { nodeId, clusterId }: Identity, context: Context): Promise<Route[]> {
+async function routesOf(settings: Settings, node: RepairedNode, context: Context): Promise<Route[]> {
+  const { nodeId, cluster_id: clusterId, lineage = null } = node;
   const { globals, authentication: selected } = context;
   const { data } = settings;
   const isChosen = !hasContext(globals) || globals.isContextTyped === true;
@@ -68,8 +81,9 @@ async function routesOf(settings: Settings, { nodeId, clusterId }: Identity, con
   const routesTo = (endpoints: readonly string[], candidates: readonly Authentication[]): Route[] =>
     endpoints.length === 0 ? [] : candidates.map((authentication) => ({ endpoints, authentication }));
   if (chosen !== null) return routesTo(chosen, candidatesWith(selected));
-  const addresses = [...known, ...recorded.own, ...recordedCluster(data, context).addresses];
-  const isSame = isExplicit(context) || (await selectsCluster({ clusterId, addresses }, context));
+  const addresses = [...known, ...recorded.own, ...recordedCluster(data, security, context).addresses];
+  const cluster = { clusterId, lineage: () => Promise.resolve(lineage), addresses };
+  const isSame = isExplicit(context) || (await selectsCluster(cluster, context));
   return [
     ...routesTo(known, [...new Set([...(isSame ? candidatesWith(selected) : []), ...candidatesWith(explicit)])]),
     ...routesTo(endpointsOf(context), isSame || known.length === 0 ? candidatesWith(selected) : [selected]),
@@ -77,9 +91,9 @@ async function routesOf(settings: Settings, { nodeId, clusterId }: Identity, con
 }
 
 /** The endpoints at which other members respond. An endpoint of the node itself only helps to find them. */
-async function peersAt(context: Context, data: string, { clusterId, nodeId }: Identity): Promise<readonly string[]> {
+async function peersAt(context: Context, data: string, { nodeId }: RepairedNode): Promise<readonly string[]> {
   const found = await surveyDirectly(clientOf(context), endpointsOf(context)).catch(nullIfFailed);
-  const members = [...(found?.endpointOf ?? [])].filter(([report]) => report.cluster_id === clusterId);
+  const members = [...(found?.endpointOf ?? [])];
   const direct = members.flatMap(([report, endpoint]) => (report.node_id === nodeId ? [] : endpoint));
   // A member of `proa etcd` may have only its peer port, which a survey does not try.
   const peerPorts = isEtcdMemberDirectory(data) ? (members[0]?.[0].servers ?? []) : [];

@@ -74,7 +74,8 @@ async function forNodeIn(data: string, context: Context): Promise<Context> {
     const security = await securityOf({ ...own, globals: { ...own.globals, tls: pki.pathsOf("root") } });
     return { ...own, authentication: { ...own.authentication, security } };
   }
-  return isExplicit(context) || (await selectsCluster(recordedCluster(data, context), context)) ? context : own;
+  const recorded = recordedCluster(data, context.authentication.security, context);
+  return isExplicit(context) || (await selectsCluster(recorded, context)) ? context : own;
 }
 
 /** The node that runs on a data directory. Throws NOT_FOUND if there is none. */

@@ -1,9 +1,10 @@
 /** Sends the dashboard's requests to the members with the user's credentials. Never sends a write twice. */
-import { ClusterChoice, clusterHeader, otherCluster } from "../../../src/client/cluster_choice.ts";
+import { ClusterChoice, clusterReportIn, otherCluster } from "../../../src/client/cluster_choice.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { type Exchange, exchange, type HttpRequest, type HttpResponse } from "../../../src/client/http/exchange.ts";
 import { parseServerError } from "../../../src/client/http/server_error.ts";
 import type { Authentication } from "../../../src/client/credentials.ts";
+import { isSameCluster } from "../../../src/lib/connected_command.ts";
 import { type Attempt, proa, ProaError } from "../../../src/lib/errors.ts";
 import { attemptsOf } from "../../../src/api/cluster_view.ts";
 import { attemptOf } from "../../../src/api/endpoints.ts";
@@ -57,7 +58,7 @@ export class Forwarder {
       const rejection = silent.find((failure) => failure.rejection !== undefined)?.rejection;
       throw rejection ?? unreachable("open the dashboard", attemptsOf(silent)).with({ hint });
     }
-    const members = new Members(first.cluster_id, endpoints, (some) => {
+    const members = new Members(reports.find(({ lineage }) => lineage) ?? first, endpoints, (some) => {
       const deadline = systemPlatform.clock.now() + surveyTimeoutMs;
       // `members` needs the statuses of other clusters, to notice that one has replaced this cluster.
       return queryAll(new HttpClient({ ...connection(), clusterId: undefined, deadline }), some);
@@ -116,8 +117,8 @@ export class Forwarder {
   private async ask(endpoint: string, request: HttpRequest, timeoutMs: number): Promise<Exchange> {
     const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
     const result = await exchange(endpoint, request, limits, this.connection());
-    const cluster = result.kind === "answered" ? result.response.headers.get(clusterHeader) : null;
-    if (cluster === null || cluster === this.members.clusterId) return result;
+    const cluster = result.kind === "answered" ? clusterReportIn(result.response.headers) : null;
+    if (cluster === null || isSameCluster(cluster, this.members.cluster)) return result;
     return { kind: "failed", sent: "maybe", cause: "other_cluster", reason: otherCluster.reason };
   }
 }

@@ -1,6 +1,7 @@
 /** The addresses at which the members of one cluster have responded. The gateway forwards to no other address. */
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import type { Reply } from "../../client/survey.ts";
+import { type ClusterIdentity, isSameCluster } from "../../../src/lib/connected_command.ts";
 import { unpin } from "../../../src/lib/pinned_endpoint.ts";
 
 /** Requests the status of the node at each endpoint. */
@@ -17,7 +18,7 @@ export class Members {
 
   /** `configured` may include addresses that no member lists, such as those of a tunnel. */
   constructor(
-    readonly clusterId: string,
+    readonly cluster: ClusterIdentity,
     private readonly configured: readonly string[],
     private readonly query: QueryStatus,
   ) {}
@@ -43,8 +44,8 @@ export class Members {
     const [newest] = replies
       .flatMap(({ report }) => (report !== null && this.isMember(report) ? [report] : []))
       .sort((a, b) => b.commit_index - a.commit_index);
-    const clusterIds = replies.flatMap(({ report }) => report?.cluster_id ?? []);
-    this.isReplaced = clusterIds.length > 0 && !clusterIds.includes(this.clusterId);
+    const reports = replies.flatMap(({ report }) => report ?? []);
+    this.isReplaced = reports.length > 0 && !reports.some((report) => isSameCluster(report, this.cluster));
     if (newest !== undefined) this.listed = newest.servers.map(({ service }) => service);
     const added = this.listed.filter((endpoint) => !known.includes(endpoint));
     for (const { endpoint, report } of [...replies, ...(added.length === 0 ? [] : await this.query(added))]) {
@@ -60,6 +61,6 @@ export class Members {
   }
 
   private isMember(report: NodeReport): boolean {
-    return report.cluster_id === this.clusterId && !report.removed;
+    return isSameCluster(report, this.cluster) && !report.removed;
   }
 }

@@ -3,7 +3,7 @@ import { connectionFlags } from "../../client/connection_options.ts";
 import { stoppedNodeHint } from "../../client/stopped_node.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { selectsAnyOf, withoutContext } from "../../client/other_cluster.ts";
+import { clustersAt, isExplicit, selectsCluster, withoutContext } from "../../client/other_cluster.ts";
 import { clusterIn } from "../demo/cluster.ts";
 import { dashboardUrl, demoDashboardUrl } from "./address.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
@@ -30,9 +30,7 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
   const demoServices = demo === null ? [] : servicesOf(demo);
   const endpoints = dir === undefined ? endpointsOf(context) : demoServices;
   const authentication =
-    dir === undefined || demo === null
-      ? context.authentication
-      : { ...(await demoAuthentication(demoServices, context)), security: demo.security };
+    dir === undefined || demo === null ? context.authentication : await demoAuthentication(demo, demoServices, context);
   const { security, authorization } = authentication;
   const [first] = endpoints;
   const isSecure = first !== undefined && (authorization !== null || (await security.materialFor(first)) !== null);
@@ -75,10 +73,19 @@ function servicesOf(demo: LocalCluster): readonly string[] {
   return demo.running().length === 0 ? [] : (demo.file()?.servers ?? []).map(({ service }) => formatHostPort(service));
 }
 
-/** The password of a context applies to a demo only if the context names one of its nodes. */
-async function demoAuthentication(services: readonly string[], context: Context): Promise<Authentication> {
-  const { authentication } = selectsAnyOf(services, context) ? context : await withoutContext(context);
-  return authentication;
+/** The password of a context applies to a demo only if the context leads to that demo. */
+async function demoAuthentication(
+  { security }: LocalCluster,
+  addresses: readonly string[],
+  context: Context,
+): Promise<Authentication> {
+  const leadsToDemo = async (): Promise<boolean> => {
+    const [found] = await clustersAt(addresses, { security });
+    const lineage = (): Promise<string | null> => Promise.resolve(found?.lineage ?? null);
+    return selectsCluster({ clusterId: found?.cluster_id, lineage, addresses }, context);
+  };
+  const { authentication } = isExplicit(context) || (await leadsToDemo()) ? context : await withoutContext(context);
+  return { ...authentication, security };
 }
 
 /** Throws DATA_FOREIGN if only other clusters than that of `--cluster-id` respond. */

@@ -12,7 +12,7 @@ import { exchange, endpointFailureOf, type Exchange, type HttpResponse, type Htt
 import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
 import type { Security } from "../security.ts";
-import { type ClusterChoice, clusterHeader, clusterReportIn } from "../cluster_choice.ts";
+import { type ClusterChoice, type ClusterReport, clusterReportIn } from "../cluster_choice.ts";
 import type { RouteName, AnyRouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody } from "../../api/types.ts";
 import { levelRaisedHeader } from "../../api/http.ts";
@@ -110,8 +110,8 @@ export class HttpClient {
   readonly platform: Platform;
   /** Holds the latency across requests. Each request records its setbacks separately. */
   private readonly network: Discovery;
-  /** The cluster id in the latest response of each endpoint. */
-  private readonly clusterIds = new Map<string, string>();
+  /** The cluster in the latest response of each endpoint. */
+  private readonly reports = new Map<string, ClusterReport>();
 
   constructor(options: HttpClientOptions) {
     this.options = options;
@@ -180,7 +180,7 @@ export class HttpClient {
       },
       remainingMs: () => (this.remainingMs() < attemptMs ? 0 : this.remainingMs()),
     });
-    for (const result of this.clusterIds.size === 0 ? results : [])
+    for (const result of this.reports.size === 0 ? results : [])
       if (result.kind === "failed" && isOtherCluster(result.rejection)) throw result.rejection;
     return results;
   }
@@ -322,12 +322,12 @@ export class HttpClient {
   private recordCluster(endpoint: string, headers: Headers): void {
     const report = clusterReportIn(headers);
     if (report === null) return;
-    this.clusterIds.set(endpoint, report.cluster_id);
+    this.reports.set(endpoint, report);
     this.options.clusters?.record(endpoint, report);
   }
 
   private foreignFailure(endpoint: string): EndpointFailure | null {
-    return this.options.clusters?.failureOf(endpoint, this.clusterIds.get(endpoint)) ?? null;
+    return this.options.clusters?.failureOf(endpoint, this.reports.get(endpoint)) ?? null;
   }
 
   /** Null if the write can be sent to `endpoint` now. */
@@ -343,8 +343,11 @@ export class HttpClient {
       return rejectionFailure(parseServerError(response.body, response.status) ?? notReady(state.request, response));
     const { rejectionMs } = state;
     if (this.remainingMs() < (rejectionMs === null ? sendMsMin : retryMsMin + 2 * rejectionMs)) return noTimeLeft;
-    const cluster = response.headers.get(clusterHeader);
-    if (cluster !== null && !state.attempts.mayContinueIn(endpoint, { id: cluster, lineage: null }))
+    const cluster = clusterReportIn(response.headers);
+    if (
+      cluster !== null &&
+      !state.attempts.mayContinueIn(endpoint, { id: cluster.cluster_id, lineage: cluster.lineage ?? null })
+    )
       throw uncertainError({ ...state, id: null });
     if (state.kind === "identified") state.id ??= newRequestId(response, this.platform);
     return null;

@@ -152,7 +152,7 @@ export class EndpointRouter {
     const timeoutMs = Math.min(learningTimeoutMs, http.remainingMs());
     const report = await http.tryCall(endpoint, "GET /api/status", {}, timeoutMs);
     if (!Array.isArray(report?.servers) || report.removed) return;
-    if (this.options.clusters.isChosen(report.cluster_id)) this.learned.clear();
+    if (this.options.clusters.isChosen(report)) this.learned.clear();
     this.learned.set(endpoint, report);
   }
 
@@ -326,8 +326,8 @@ export class EndpointRouter {
   /** The other addresses that the cluster lists. A client must not bypass a reverse proxy. */
   private listedEndpoints(): readonly string[] {
     const { endpoints, clusters } = this.options;
-    const listed = [...this.learned].flatMap(([endpoint, { cluster_id, servers }]) =>
-      endpoint.includes("/") || !clusters.isChosen(cluster_id) ? [] : servers.map(({ service }) => service),
+    const listed = [...this.learned].flatMap(([endpoint, report]) =>
+      endpoint.includes("/") || !clusters.isChosen(report) ? [] : report.servers.map(({ service }) => service),
     );
     return listed.filter((service) => !endpoints.includes(service));
   }
@@ -337,8 +337,8 @@ export class EndpointRouter {
     const { clusters } = this.options;
     clusters.choose();
     this.candidates = this.candidates.filter(({ endpoint, report }) => {
-      if (!clusters.isChosen(report.cluster_id)) this.discovery.failures.set(endpoint, otherCluster);
-      return clusters.isChosen(report.cluster_id);
+      if (!clusters.isChosen(report)) this.discovery.failures.set(endpoint, otherCluster);
+      return clusters.isChosen(report);
     });
     const rank = ({ report }: Candidate): number => report.term + (report.role === "leader" ? 0.5 : 0);
     return this.candidates.toSorted((a, b) => rank(b) - rank(a))[0] ?? null;
@@ -381,8 +381,8 @@ export class EndpointRouter {
       const knownLevel = report.level?.known ?? 0;
       this.candidates.push({ endpoint, connection, history: historyOf(report), knownLevel, report, elapsedMs });
       // An endpoint of another cluster may be the first to respond, and the leader may respond before a majority does.
-      const isLeader = ({ report: { role, cluster_id } }: Candidate): boolean =>
-        role === "leader" && this.options.clusters.isSettled(cluster_id);
+      const isLeader = (candidate: Candidate): boolean =>
+        candidate.report.role === "leader" && this.options.clusters.isSettled(candidate.report);
       if (this.candidates.some(isLeader) || elapsedMs > roundTimeoutMs.first) this.onLeaderFound();
       return;
     }
@@ -407,8 +407,8 @@ export class EndpointRouter {
     if (rejection !== null) return { ...otherCluster, rejection, isPermanent: true };
     clusters.record(endpoint, report);
     // Without a lineage, nothing would keep running work out of an unrelated cluster.
-    if (report.lineage) clusters.recordMembers(report.cluster_id, report.servers.length);
-    if (report.role === "leader" && clusters.isChosen(report.cluster_id)) this.learned.clear();
+    if (report.lineage) clusters.recordMembers(report, report.servers.length);
+    if (report.role === "leader" && clusters.isChosen(report)) this.learned.clear();
     this.learned.set(endpoint, report);
     if (report.removed) return { cause: "rejected", reason: "it has left the cluster", isDown: true };
     if (report.leader === null) return leaderUnknown;
