@@ -21,11 +21,15 @@ import { findNode, stopNode, restartCommand } from "../../../src/host/node_proce
 import { verifiedProcess } from "./subcommands.ts";
 import { configFlagOf } from "../../config/config_file.ts";
 import type { RequestOf } from "../index.ts";
+import { warn } from "../../output/output.ts";
 import { storedLineage } from "./known_peers.ts";
 import { connectToPeers } from "./repair_connection.ts";
 import { rememberHosts } from "../../client/node_hosts.ts";
 
 const stopTimeoutMs = 15_000;
+const otherClusterWarning =
+  "the nodes that respond belong to another cluster, as after a restore or a start on empty directories; " +
+  "to join that cluster, add this node with a new id and an empty directory";
 
 export async function repairNode(flags: RequestOf<"node repair">, given: Context): Promise<void> {
   const { runtime, output, env } = given;
@@ -44,7 +48,8 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
       async survey(space) {
         const { reports } = await survey(access.clientFor(space), endpointsOf(context)).catch((error: unknown) => {
           if (!isOtherCluster(error)) throw error;
-          return { reports: [] }; // the repair reports that no node of its cluster responds
+          warn(otherClusterWarning);
+          return { reports: [] };
         });
         rememberHosts(reports, given); // for the errors that name other nodes
         return reports;
