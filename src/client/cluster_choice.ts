@@ -16,7 +16,9 @@ export const lineageHeader = "x-proa-lineage";
 /** Lists the status field `recovered_from` in the response to `GET /livez`. */
 export const recoveredFromHeader = "x-proa-recovered-from";
 
-export const otherCluster: EndpointFailure = { cause: "other_cluster", reason: "it belongs to another cluster" };
+/** The failure of a node whose status has the lineage null. It may turn out to belong to any cluster with its id. */
+export const lineageUnknown = { cause: "no_leader", reason: "it has not caught up with the leader" } as const;
+export const otherCluster = { cause: "other_cluster", reason: "it belongs to another cluster" } as const;
 
 /** What a response says about its cluster. */
 export type ClusterReport = Pick<NodeReport, "cluster_id" | "lineage" | "recovered_from">;
@@ -33,7 +35,8 @@ export function clusterReportIn(headers: Headers): ClusterReport | null {
 export function clusterInStatus(body: Uint8Array): ClusterIdentity | null {
   const status = parseJson(body);
   const { cluster_id: id, lineage } = isRecord(status) ? status : {};
-  return typeof id === "string" ? { cluster_id: id, lineage: typeof lineage === "string" ? lineage : null } : null;
+  if (typeof id !== "string") return null;
+  return typeof lineage === "string" || lineage === null ? { cluster_id: id, lineage } : { cluster_id: id };
 }
 
 /** The error if the endpoint or directory `source` is not of the cluster that `clusterId` requires; otherwise null. */

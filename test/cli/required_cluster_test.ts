@@ -3,10 +3,13 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { commands } from "../../cli/commands/index.ts";
 import { traitsOf } from "../../cli/parser/command.ts";
+import { exchange } from "../../src/client/http/exchange.ts";
+import { RpcConnection } from "../../src/client/rpc/connection.ts";
 import { connect } from "../../src/connect.ts";
 import { shortClusterId } from "../../src/lib/connected_command.ts";
 import { startNode } from "../../src/mod.ts";
 import { ServerResponse } from "../../src/net/http/response.ts";
+import { systemClock } from "../../src/runtime/system_clock.ts";
 import { desertedEndpoint } from "../client/foreign_server.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { serve } from "../helpers/runtime.ts";
@@ -144,6 +147,51 @@ test("a command fails as soon as another cluster replaces the required one", asy
     await server.stop();
   }
 });
+
+test("a node that does not know its lineage yet serves only its status", async () => {
+  const server = await serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch() {
+      const headers = { "x-proa-node": "1", "x-proa-cluster": "a".repeat(32) };
+      return Promise.resolve(
+        new ServerResponse(JSON.stringify({ cluster_id: "a".repeat(32), lineage: null }), { headers }),
+      );
+    },
+  });
+  try {
+    const endpoint = `127.0.0.1:${server.port}`;
+    const limits = { headersTimeoutMs: 30_000, totalTimeoutMs: 30_000 };
+    const kindOf = async (path: string, clusterId: string): Promise<string> =>
+      (await exchange(endpoint, { method: "GET", path }, limits, { clusterId })).kind;
+    for (const path of ["/api/status", "/v1/spaces/s/status"])
+      expect(await kindOf(path, "aaaaaa-bbbbbb")).toBe("answered");
+    for (const path of ["/readyz", "/v1/events"])
+      expect([await kindOf(path, "aaaaaa-bbbbbb"), await kindOf(path, "aaaaaa")]).toEqual(["failed", "answered"]);
+  } finally {
+    await server.stop();
+  }
+});
+
+test("a connection of the benchmark, which opens again by itself, sends nothing to another cluster", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const request = {
+      kind: "status",
+      consistency: "stale",
+      hops: 0,
+      group: 0,
+      count: 0,
+      timeoutMs: 30_000,
+      body: new Uint8Array(),
+    };
+    const kindOf = async (clusterId: string): Promise<string> => {
+      const connection = new RpcConnection({ endpoint, clusterId, timers: systemClock, connectTimeoutMs: 30_000 });
+      const { kind } = await new Promise((resolve) => connection.request(request, resolve));
+      connection.close();
+      return kind;
+    };
+    expect([await kindOf(otherId), await kindOf("012345-678da0")]).toEqual(["notSent", "done"]);
+  }));
 
 test("with a data directory, a command accepts only the cluster of that directory", () =>
   inTempDirectory(async (cwd) => {

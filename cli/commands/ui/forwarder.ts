@@ -119,7 +119,7 @@ export class Forwarder {
     const result = await exchange(endpoint, request, limits, this.connection());
     const cluster = result.kind === "answered" ? clusterReportIn(result.response.headers) : null;
     if (cluster === null || isSameCluster(cluster, this.members.cluster)) return result;
-    return { kind: "failed", sent: "maybe", cause: "other_cluster", reason: otherCluster.reason };
+    return { kind: "failed", sent: "maybe", ...otherCluster };
   }
 }
 

@@ -7,10 +7,17 @@ import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "../..
 import { type Platform, systemPlatform } from "../../runtime/platform.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { spaceInPath } from "../../api/space_path.ts";
 import { connectedHost, unpin } from "../../lib/pinned_endpoint.ts";
 import { isLinkLocal } from "../../lib/hosts.ts";
 import { type ClusterIdentity, namesCluster } from "../../lib/connected_command.ts";
-import { clusterInStatus, clusterReportIn, otherCluster, wrongClusterError } from "../cluster_choice.ts";
+import {
+  clusterInStatus,
+  clusterReportIn,
+  lineageUnknown,
+  otherCluster,
+  wrongClusterError,
+} from "../cluster_choice.ts";
 import { hasCode } from "../../lib/system_errors.ts";
 
 export interface HttpRequest {
@@ -157,12 +164,15 @@ async function checkCluster(
   if (found === null || (!found.lineage && clusterId.includes("-") && namesCluster(clusterId, found))) {
     // Callers probe an endpoint right before each write, and a failed status must not hide the outcome of the write.
     if (request.method !== "GET") return null;
-    const status = await exchange(target, requestOf("GET /api/status", {}), limits, sender);
+    const statusRequest = requestOf("GET /api/status", {});
+    const status = await exchange(target, statusRequest, limits, sender);
     if (status.kind === "failed" || status.response.status !== 200) return status;
     found = clusterInStatus(status.response.body);
+    const isStatus = (spaceInPath(request.path) ?? request).path === statusRequest.path;
+    if (found?.lineage === null && !isStatus) return { kind: "failed", sent: "maybe", ...lineageUnknown };
   }
   const rejection = wrongClusterError(clusterId, unpin(target).endpoint, found);
-  return rejection && { kind: "failed", sent: "maybe", cause: "other_cluster", reason: otherCluster.reason, rejection };
+  return rejection && { kind: "failed", sent: "maybe", ...otherCluster, rejection };
 }
 
 export type ProbeRoute = `GET /${"api/status" | "livez" | "readyz"}`;

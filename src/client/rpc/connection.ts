@@ -17,6 +17,7 @@ import {
 } from "../../wire/mod.ts";
 import { pathInSpace } from "../../api/space_path.ts";
 import { plainHttp, type Security } from "../security.ts";
+import { probe } from "../http/exchange.ts";
 import { transientCodes } from "../call_errors.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import type { Failure } from "../retry.ts";
@@ -63,6 +64,8 @@ export interface RpcConnectionOptions {
   readonly security?: Security;
   /** The `Authorization` header. Null or omitted: none. */
   readonly authorization?: string | null;
+  /** Checked over HTTP each time the socket opens, because its responses name no cluster. Default: any cluster. */
+  readonly clusterId?: string | undefined;
   /** Extra headers for each handshake. */
   readonly headers?: () => Readonly<Record<string, string>>;
   /** The space that requests for group 0 address. Null or omitted: `default`. */
@@ -101,8 +104,8 @@ export class RpcConnection {
   /** The requests that await a response, oldest first. */
   private readonly calls = new Map<number, Call>();
   private socket: ClientSocket | null = null;
-  /** Whether the TLS settings for the node are still being determined. There is no socket until then. */
-  private isResolvingTls = false;
+  /** Whether the TLS settings or the cluster of the node are still being determined. There is no socket until then. */
+  private isPreparing = false;
   private cancelConnectTimer: (() => void) | null = null;
   private lastRequestId = 0;
   private lastHeardAt = -Infinity;
@@ -159,7 +162,7 @@ export class RpcConnection {
     }
     call.unsent = this.writer.take();
     if (call.unsent.length > keptBytesMax) this.writer = new ByteWriter(bufferBytes);
-    if (socket === null && !this.isResolvingTls) this.connect();
+    if (socket === null && !this.isPreparing) this.connect();
   }
 
   /** Closes the connection permanently. Sent requests end as `lost`, the others as `notSent`. */
@@ -186,14 +189,17 @@ export class RpcConnection {
   };
 
   private connect(): void {
-    const { endpoint, security = plainHttp } = this.options;
+    const { endpoint, security = plainHttp, clusterId } = this.options;
     try {
-      const material = security.materialFor(endpoint);
+      const material =
+        clusterId === undefined
+          ? security.materialFor(endpoint)
+          : this.checkCluster().then(() => security.materialFor(endpoint));
       if (!(material instanceof Promise)) return this.open(material);
-      this.isResolvingTls = true;
+      this.isPreparing = true;
       material
         .then((tls) => {
-          this.isResolvingTls = false;
+          this.isPreparing = false;
           if (this.calls.size > 0) this.open(tls);
         })
         .catch((error: unknown) => this.failPending(error));
@@ -202,12 +208,19 @@ export class RpcConnection {
     }
   }
 
+  private async checkCluster(): Promise<void> {
+    const { endpoint, connectTimeoutMs } = this.options;
+    const response = await probe(endpoint, "GET /livez", connectTimeoutMs, this.options);
+    if (response?.status !== 200) throw new ProaError("UNREACHABLE", "no node of the required cluster responds");
+  }
+
   /**
-   * Fails the waiting requests because the certificate files are unusable, or because the runtime has rejected the options
-   * of the socket. The runtime's message may quote a header, so the diagnosis over HTTP names the cause instead.
+   * Fails the waiting requests because the cluster is unconfirmed, the certificate files are unusable, or the runtime has
+   * rejected the options of the socket. The runtime's message may quote a header, so the diagnosis over HTTP names the cause
+   * instead.
    */
   private failPending(error: unknown): void {
-    this.isResolvingTls = false;
+    this.isPreparing = false;
     this.disconnect(error instanceof ProaError ? failureOfError(error) : closeFailure({ reason: "" }, false));
   }
 

@@ -12,7 +12,7 @@ import type { Security } from "../security.ts";
 import { endpointFailureIn, noResponse, RpcConnection, type RpcOutcome } from "./connection.ts";
 import { leaderUnknown, noAvailableNodeError, upgradeFailed } from "../call_errors.ts";
 import { outcomeError } from "../outcomes.ts";
-import { type ClusterChoice, otherCluster, wrongClusterError } from "../cluster_choice.ts";
+import { type ClusterChoice, lineageUnknown, otherCluster, wrongClusterError } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { type History, historyOf } from "../history_pin.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
@@ -412,6 +412,6 @@ export class EndpointRouter {
     this.learned.set(endpoint, report);
     if (report.removed) return { cause: "rejected", reason: "it has left the cluster", isDown: true };
     if (report.leader === null) return leaderUnknown;
-    return report.lineage === null ? { cause: "no_leader", reason: "it has not caught up with the leader" } : report;
+    return report.lineage === null ? lineageUnknown : report;
   }
 }
