@@ -33,11 +33,6 @@ export function namesCluster(text: string, { cluster_id: id, lineage }: ClusterI
   return id.startsWith(idStart) && (lineage?.startsWith(lineageStart) ?? true);
 }
 
-/** The whole id and lineage, in the form of `--cluster-id`. */
-export function fullClusterId({ cluster_id: id, lineage }: ClusterIdentity): string {
-  return lineage ? `${id}-${lineage}` : id;
-}
-
 /** The rule for all comparisons of clusters: the ids are equal, and so are the lineages if both are known. */
 export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
   return a.cluster_id === b.cluster_id && (!a.lineage || !b.lineage || a.lineage === b.lineage);

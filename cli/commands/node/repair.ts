@@ -5,7 +5,7 @@ import type { Context } from "../../context.ts";
 import { canAsk, confirmAtTerminal, requireConfirmation } from "../../input/confirmation.ts";
 import { clusterAccessOf } from "../../client/client.ts";
 import { wrongClusterError } from "../../../src/client/cluster_choice.ts";
-import { isOtherCluster } from "../../../src/client/history_pin.ts";
+import { isSameCluster, namesCluster } from "../../../src/lib/connected_command.ts";
 import { nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
 import { acceptLoss, type LossRequest, type PossibleLoss } from "../../../src/recovery/accept_loss.ts";
 import { identityForRepair } from "../../../src/recovery/local_repair.ts";
@@ -38,7 +38,8 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
   const next = `start the node as usual, for example: ${restartCommand(settings.data)}${configFlagOf(flags.config)}`;
   const identity = identityForRepair({ runtime, directory });
   const node = { nodeId: identity.nodeId, cluster_id: identity.clusterId, lineage: storedLineage(directory, given) };
-  const wrongCluster = wrongClusterError(given.authentication.clusterId, directory, node);
+  const { clusterId } = given.authentication;
+  const wrongCluster = wrongClusterError(clusterId, directory, node);
   if (wrongCluster !== null) throw wrongCluster;
   const connect = async (): Promise<Pick<RepairRequest, "clientFor" | "timeoutMs" | "survey">> => {
     const context = await connectToPeers({ ...settings, data: directory }, node, given);
@@ -46,13 +47,12 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
     return {
       ...access,
       async survey(space) {
-        const { reports } = await survey(access.clientFor(space), endpointsOf(context)).catch((error: unknown) => {
-          if (!isOtherCluster(error)) throw error;
-          warn(otherClusterWarning);
-          return { reports: [] };
-        });
-        rememberHosts(reports, given); // for the errors that name other nodes
-        return reports;
+        const { reports } = await survey(access.clientFor(space), endpointsOf(context));
+        // The directory may not show the lineage that --cluster-id names.
+        const own = reports.filter((report) => isSameCluster(report, node) && namesCluster(clusterId ?? "", report));
+        if (own.length === 0 && reports.length > 0) warn(otherClusterWarning);
+        rememberHosts(own, given); // for the errors that name other nodes
+        return own;
       },
     };
   };

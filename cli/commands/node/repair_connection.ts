@@ -2,7 +2,7 @@
 import { rootRole } from "../../../src/auth/rules.ts";
 import type { Authentication } from "../../../src/client/credentials.ts";
 import { plainHttp, type Security } from "../../../src/client/security.ts";
-import { type ClusterIdentity, fullClusterId } from "../../../src/lib/connected_command.ts";
+import { type ClusterIdentity, isSameCluster } from "../../../src/lib/connected_command.ts";
 import { nullIfFailed, unlessFailed } from "../../../src/lib/errors.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import { validFor } from "../../../src/net/tls/member_certificate.ts";
@@ -36,14 +36,10 @@ export interface RepairedNode extends ClusterIdentity {
   readonly nodeId: number;
 }
 
-/** Returns a context with the endpoints of the other members and credentials for them. It uses no other cluster. */
+/** Returns a context with the endpoints of the other members, and with credentials for them. */
 export async function connectToPeers(settings: Settings, node: RepairedNode, given: Context): Promise<Context> {
-  // If the directory does not show its lineage, the lineage in --cluster-id still applies.
-  const lineage = node.lineage ?? given.authentication.clusterId?.split("-")[1];
-  const context = {
-    ...given,
-    authentication: { ...given.authentication, clusterId: fullClusterId({ ...node, lineage }) },
-  };
+  // A repair compares statuses instead, because the only other voter may not know its lineage without a quorum.
+  const context = { ...given, authentication: { ...given.authentication, clusterId: undefined } };
   const routes = await routesOf(settings, node, context);
   const use = ({ endpoints, authentication }: Route): Context => ({
     ...context,
@@ -91,9 +87,10 @@ async function routesOf(settings: Settings, node: RepairedNode, context: Context
 }
 
 /** The endpoints at which other members respond. An endpoint of the node itself only helps to find them. */
-async function peersAt(context: Context, data: string, { nodeId }: RepairedNode): Promise<readonly string[]> {
+async function peersAt(context: Context, data: string, node: RepairedNode): Promise<readonly string[]> {
+  const { nodeId } = node;
   const found = await surveyDirectly(clientOf(context), endpointsOf(context)).catch(nullIfFailed);
-  const members = [...(found?.endpointOf ?? [])];
+  const members = [...(found?.endpointOf ?? [])].filter(([report]) => isSameCluster(report, node));
   const direct = members.flatMap(([report, endpoint]) => (report.node_id === nodeId ? [] : endpoint));
   // A member of `proa etcd` may have only its peer port, which a survey does not try.
   const peerPorts = isEtcdMemberDirectory(data) ? (members[0]?.[0].servers ?? []) : [];
