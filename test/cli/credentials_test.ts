@@ -8,7 +8,10 @@ import { readIdentity } from "../../src/storage/mod.ts";
 import { desertedEndpoint, foreignNode, type Reaction, refusal, withServers } from "../client/foreign_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { commandsWith } from "./in_process.ts";
-import { proa as executable } from "./proa.ts";
+import { proa as executable, proaCommand } from "./proa.ts";
+import { spawn } from "../helpers/child_process.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
 
 const basic = (user: string): string => `Basic ${btoa(user)}`;
 
@@ -158,3 +161,30 @@ test("a shell does not send the password of the current context to the endpoints
     await executable(["shell", "--user", "bob:typed"], { env: { HOME }, stdin: `get a --endpoints=${local}\n` });
     expect(received()).toEqual([basic("bob:typed")]);
   }));
+
+const noTerminal = missing(["script"]);
+
+test.skipIf(noTerminal !== null)(`a shell asks again for the password of another cluster${leftOut(noTerminal)}`, () =>
+  withSite(async ({ HOME, run, local, remote, received }) => {
+    await run(`proa context add remote -e ${remote}`);
+    const shell = spawn("script", ["-qec", `${proaCommand.join(" ")} shell --user ada`, "/dev/null"], {
+      env: { HOME },
+    });
+    let output = "";
+    shell.stdout.on("data", (text) => (output += text));
+    const answer = async (prompt: string, line: string): Promise<void> => {
+      await until(prompt, () => output.includes(prompt));
+      output = "";
+      shell.stdin.write(`${line}\r`);
+    };
+    try {
+      await answer("password of ada", "first");
+      await answer("proa>", `get a -e ${local}`);
+      await answer("password of ada", "second");
+      await until("the command has failed", () => output.includes("error"));
+      expect(received()).toEqual([basic("ada:second")]);
+    } finally {
+      shell.kill("SIGKILL");
+    }
+  }),
+);

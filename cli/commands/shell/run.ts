@@ -18,7 +18,7 @@ import { demoDirectory } from "../../../src/demo/paths.ts";
 import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
 import type { ClusterLookup } from "../completion/suggestions.ts";
 import { isSelectedCluster, withoutContext } from "../../client/other_cluster.ts";
-import { signedInUser } from "../../client/contexts.ts";
+import { connectionSettings, signedInUser } from "../../client/contexts.ts";
 import { variablesOfConnection } from "../../client/required_cluster.ts";
 import { traitsOf } from "../../parser/command.ts";
 import { parseCommandLine } from "../../parser/command_line.ts";
@@ -29,7 +29,7 @@ export async function shell(_request: unknown, context: Context): Promise<void> 
   const env = environmentOf(context);
   const isCurrent = globals.context !== undefined && globals.isContextTyped !== true && !context.env["PROA_CONTEXT"];
   // The current context applies to the endpoints of a line only if they belong to its cluster.
-  const envForEndpoints = isCurrent ? environmentOf(await withoutContext(context)) : env;
+  const envForEndpoints = isCurrent ? await environmentForOthers(context) : env;
   const session = {
     self: runtime.self,
     env,
@@ -88,6 +88,14 @@ function rejectOtherCluster(current: string | undefined, words: readonly string[
   throw new ProaError("USAGE", "A shell stays with the cluster that it was started for", {
     hint: "quit, then run: proa shell --context NAME",
   });
+}
+
+/** The password that the shell has asked for is that of its own cluster, so a command for another cluster asks again. */
+async function environmentForOthers(context: Context): Promise<NodeJS.ProcessEnv> {
+  const own = await withoutContext(context);
+  const { user } = own.globals;
+  const wasAsked = user !== null && connectionSettings(context.globals, context.env).password === undefined;
+  return { ...environmentOf(own), ...(wasAsked && { PROA_USER: user }) };
 }
 
 function environmentOf(context: Context): NodeJS.ProcessEnv {
