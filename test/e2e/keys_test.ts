@@ -203,10 +203,7 @@ test("revert, edit, export and import handle the largest keys and values that th
       lease,
     ]);
     await client.deleteRange({ prefix: "app/" });
-    expect([await proa("proa kv import dump.jsonl -q"), await proa(diff)]).toEqual([
-      expect.stringMatching(/^proa: warning: .*gRPC.*\n$/),
-      "",
-    ]);
+    expect([await proa("proa kv import dump.jsonl -q"), await proa(diff)]).toEqual(["", ""]);
     expect(await proa("EDITOR='truncate -s 2000000' proa kv edit app/zeros")).toMatch(/^ok/);
     expect(await proa("EDITOR='truncate -s 2000000' proa kv edit app/empty")).toMatch(/shorten it to 1 MiB.*\nexit 2$/);
     const conflict = await proa("EDITOR='proa put app/zeros 0 -q; truncate -s 1500000' proa kv edit app/zeros");

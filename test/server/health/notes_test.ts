@@ -12,7 +12,7 @@ import { hintText, proa } from "../../../src/lib/errors.ts";
 async function examine({ cluster }: Scene) {
   const running = cluster.nodes.filter(({ isUp }) => isUp);
   const reports = await Promise.all(running.map(async ({ url }) => (await fetch(`${url}/api/status`)).json()));
-  const assessment = { ...assessHealth({ reports, silent: [] }), reports };
+  const assessment = { ...assessHealth({ reports, silent: [] }), reports, isRoot: true };
   const advice = inactiveSettingFindings(assessment).map(
     ({ severity, command }) => `${severity}: ${hintText(command)}`,
   );
