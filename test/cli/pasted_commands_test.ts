@@ -116,6 +116,15 @@ test("the endpoints of a pasted command do not receive the credentials of anothe
       await proa(`PROA_ENDPOINTS=${other.endpoint} PROA_TOKEN=secret ${line} aaaaaa`);
       await proa(`${connectionOf(other.endpoint, { user: "ada", password: "secret" })} ${line} aaaaaa`);
       expect(await proa(`${line} bbbbbb`)).toEndWith("exit 9");
+      // The same holds if a saved context leads to the cluster.
+      await inTempDirectory(async (HOME) => {
+        await proa(`HOME=${HOME} proa context add other --use -e ${other.endpoint}`);
+        await proa(`HOME=${HOME} proa context add own -e ${endpoint}`);
+        for (const variables of ["PROA_TOKEN=secret", "PROA_USER=ada PROA_PASSWORD=secret"])
+          expect(await proa(`HOME=${HOME} ${variables} proa lease revoke 1 --cluster-id aaaaaa`)).toContain(
+            "context own",
+          );
+      });
       expect([...received]).toEqual([null]);
       await proa(`PROA_ENDPOINTS=${endpoint} PROA_TOKEN=own ${line} aaaaaa`);
       expect([...received]).toEqual([null, "Bearer own"]);

@@ -233,8 +233,14 @@ test("the request id of an unknown outcome reports the first result, and does no
     await until(async () => (await client.revision()) === revision + 1);
     const first = { ok: true, revision: revision + 1, added: ["b"], changed: ["a"], deleted: ["old"] };
     expect(await client.apply("app/", values, { requestId, ifRevision: revision })).toMatchObject(first);
-    const reused = await rejection(client.apply("app/", { a: "other" }, { requestId }));
-    expect(reused.code).toBe("REQUEST_REUSED");
+    // Each of these requests differs from the first in one part.
+    for (const [prefix, others, ifRevision] of [
+      ["app/", { a: "1", b: "2" }, revision],
+      ["app/", { a: "1", c: "1" }, revision],
+      ["other/", values, revision],
+      ["app/", values, undefined],
+    ])
+      expect((await rejection(client.apply(prefix, others, { requestId, ifRevision }))).code).toBe("REQUEST_REUSED");
 
     const again = await loseResponse(scene, { a: "2" });
     await until(async () => (await client.revision()) === revision + 2);

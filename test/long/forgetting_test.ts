@@ -169,6 +169,8 @@ test("the only voter of a space gets its lost writes from a learner, and may not
   withEmbedded({ flags }, async (cluster) => {
     await cluster.exits(0, "space create team --voters 1,2");
     await cluster.exits(0, "space set team --voters 2");
+    // The indexes of one space say nothing about another.
+    for (let count = 0; count < 30; count++) await cluster.client("team").put("earlier", "");
     await cluster.restart(2);
     await cluster.client("team").put("k", acknowledged);
     expect(await (await cluster.fetch(1, "/v1/spaces/team/kv/k")).text()).toBe(acknowledged);

@@ -17,3 +17,15 @@ for (const [lacking, freeBytes] of Object.entries({ "a snapshot": 100_000, "the 
       expect((await client.admin.erase()).nodes).toEqual([{ id: 1, state: "done" }]);
     }));
 }
+
+test("an erasure fails while a backup holds the old state, and succeeds afterwards", () =>
+  inVirtualTime({ nodes: 1 }, async ({ leader, client }) => {
+    await client.put("secret", "v");
+    const image = leader.node.storeOf(0).image();
+    await client.delete("secret");
+    await client.admin.compact();
+    const { nodes } = await client.admin.erase({ timeoutMs: 600_000 });
+    expect(nodes).toMatchObject([{ state: "failed", reason: expect.stringContaining("still holds the old state") }]);
+    image.close();
+    expect((await client.admin.erase()).nodes).toEqual([{ id: 1, state: "done" }]);
+  }));

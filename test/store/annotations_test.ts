@@ -94,6 +94,25 @@ test("annotations survive an image and a checkpoint, which expands to the same i
   expect(lastWriteOf(received, "b").annotation).toEqual({ isDeployment: true, message: "" });
 });
 
+test("an image keeps neighbouring authors and messages apart if one begins with the other", () => {
+  const origins = [
+    ["al", ""],
+    ["alice", ""],
+    ["alice", "a"],
+    ["alice", "ab"],
+    ["", ""],
+    ["", "a"],
+  ];
+  for (const first of origins)
+    for (const second of origins) {
+      const subject = new DiskStore();
+      for (const [key, [author, message]] of Object.entries({ a: first, b: second }))
+        subject.apply(by(author), message === "" ? put(key, "1") : saying(message, put(key, "1")));
+      const restarted = subject.restarted(subject.checkpoint()).store;
+      expect(["a", "b"].flatMap((key) => originsOf(restarted, key))).toEqual([first.join(":"), second.join(":")]);
+    }
+});
+
 test("the last write of a key is its live version, or a delete that is not compacted", () => {
   const store = new Store();
   apply(store, by("ada"), put("live", "1"), put("gone", "1"), saying("unused", del("gone")));

@@ -139,6 +139,7 @@ test("the gate admits a crowd in groups and in order, does not hold other queues
   await until(() => running.size === 41);
   for (const end of running.values()) end();
   await Promise.all(calls);
+  await until("the gate has forgotten its idle queues", () => gate.lanes.size === 0);
   running.clear();
   for (let at = 0; at < 40; at++) void enter("a", at);
   expect(running.size).toBe(16);

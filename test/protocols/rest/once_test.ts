@@ -30,6 +30,12 @@ test("a request with an Idempotency-Key is applied once, and retries get the sam
     }
     for (const [at, [method, path, body]] of [
       ["PUT", "/v1/kv?key=l", "v"],
+      ...["large=true", "message=m", "large=true&message=m"].flatMap((query) => [
+        ["PUT", `/v1/kv/l2?${query}`, "v"],
+        ["POST", `/v1/txn?${query}`, txn.replace('"k"', '"l3"')],
+      ]),
+      ["DELETE", "/v1/kv/l2?message=m"],
+      ["DELETE", "/v1/kv?prefix=l3&message=m"],
       ["DELETE", "/v1/kv?prefix=l"],
       ["POST", "/v1/leases", '{"ttl":"1m"}'],
       ["DELETE", "/v1/leases/1"],
