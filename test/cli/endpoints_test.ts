@@ -42,7 +42,7 @@ test("the hint for a refused port 443 names the default client port", async () =
   const error = new ProaError("NO_LEADER", "no leader is reachable", {
     attempts: [{ endpoint: "host-a:443", cause: "connection_refused", message: "connection refused" }],
   });
-  const context = { globals: {}, env: {} } as Context;
+  const context = { globals: {}, env: {}, authentication: {} } as Context;
   const { hint } = await explain(error, {
     declared: { options: {} },
     args: {},
