@@ -17,8 +17,8 @@ import { utf8Text } from "../../../src/lib/key_text.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
 import type { ClusterLookup } from "../completion/suggestions.ts";
-import { isSelectedCluster, withoutContext } from "../../client/other_cluster.ts";
-import { connectionSettings, signedInUser } from "../../client/contexts.ts";
+import { hasPromptedPassword, isSelectedCluster, withoutContext } from "../../client/other_cluster.ts";
+import { signedInUser } from "../../client/contexts.ts";
 import { variablesOfConnection } from "../../client/required_cluster.ts";
 import { traitsOf } from "../../parser/command.ts";
 import { parseCommandLine } from "../../parser/command_line.ts";
@@ -94,8 +94,7 @@ function rejectOtherCluster(current: string | undefined, words: readonly string[
 async function environmentForOthers(context: Context): Promise<NodeJS.ProcessEnv> {
   const own = await withoutContext(context);
   const { user } = own.globals;
-  const wasAsked = user !== null && connectionSettings(context.globals, context.env).password === undefined;
-  return { ...environmentOf(own), ...(wasAsked && { PROA_USER: user }) };
+  return { ...environmentOf(own), ...(user !== null && hasPromptedPassword(context) && { PROA_USER: user }) };
 }
 
 function environmentOf(context: Context): NodeJS.ProcessEnv {
