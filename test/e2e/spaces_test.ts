@@ -60,3 +60,17 @@ test(
     expect(await a.ok("proa space show team")).toContain("voters    1,2,3, as the cluster");
   }),
 );
+
+test(
+  "a learner that lost its disk returns to the spaces that listed it as a voter",
+  withEmbeddedHosts(async (a, b, c) => {
+    await a.embed(`--init --advertise ${a.at}`);
+    for (const host of [b, c]) await host.join(a, "--learner");
+    await a.admin.createSpace({ name: "placed", voters: [1, 2, 3] });
+    await a.connect({ space: "placed" }).put("k", "v");
+    await c.wipe();
+    await c.join(a, "--learner");
+    await until("the new node votes", async () => (await a.admin.space("placed")).voters.join() === "1,2,4");
+    expect(await a.admin.members()).toMatchObject({ voters: [1], learners: [2, 4] });
+  }),
+);

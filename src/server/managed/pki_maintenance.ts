@@ -324,11 +324,12 @@ export class PkiMaintenance {
         const records = await newestRecords(call);
         if (!pki.has("root.crt")) return false; // the CA key has not arrived yet
         this.announceAdministrator(node);
-        if (!member.wantsPromotion) return true;
-        if (node.status(0).members.learners.includes(id)) {
+        if (member.wantsPromotion && node.status(0).members.learners.includes(id)) {
           await changeMembers(call, { request: { kind: "promote", id }, plan: false });
         }
+        // A learner of the cluster can be a voter of a space.
         if (inheritedSpaces(records, service) !== null) await finishReplacement(call, service);
+        if (!member.wantsPromotion) return true;
         pki.writeMember({ ...member, self: this.recorded, wantsPromotion: false });
         // The promotion may have timed out while it waited for the spaces.
         const lagging = await awaitSpaceVoters(call, ({ voters }) => voters?.includes(id) ?? true);
