@@ -11,6 +11,7 @@ import { shareCluster } from "../cluster/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { Relays } from "./relays.ts";
+import { connect } from "../../src/mod.ts";
 
 const binary = proaBinary();
 const onCluster = shareCluster(1);
@@ -187,6 +188,21 @@ test(
       if (status === 4) expect(end.stderr).toContain(`Cannot hold the lock ${name} any longer: `);
     };
     await Promise.all(holders.map(succession));
+  }),
+);
+
+test(
+  "an outage at the end of the timeout is an error, and does not count as a held lock",
+  onCluster(async (cluster) => {
+    using client = connect({ endpoints: [cluster.endpoints] });
+    await using _held = await client.lock("outage");
+    using relays = await Relays.start(cluster);
+    const flags = [["-E", "0"], []].map((own) => ["outage", "--ttl", "1m", "--timeout", "6s", ...own, "--", "true"]);
+    const waiters = flags.map((args) => new Locking(relays.endpoint, args));
+    await until("both wait", async () => (await queueLength(cluster, "outage")) === 3);
+    relays[Symbol.dispose]();
+    for (const { ended } of waiters)
+      expect(await ended).toMatchObject({ status: 3, stderr: expect.stringContaining("Cannot lock outage") });
   }),
 );
 

@@ -63,8 +63,10 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
     process.exit(conflictExitCode ?? (oncePer === undefined ? heldExitCode : 0));
   } catch (error) {
     if (!(error instanceof ProaError && error.code === "LOCK_LOST")) supervisor.exitIfStopped();
-    const isStillHeld = error instanceof ProaError && error.code === "WAIT_TIMEOUT";
-    if (isStillHeld && conflictExitCode !== undefined) process.exit(conflictExitCode);
+    if (error instanceof ProaError && error.code === "WAIT_TIMEOUT") {
+      if (error.cause instanceof ProaError) throw error.cause; // an outage, so the lock may be free
+      if (conflictExitCode !== undefined) process.exit(conflictExitCode);
+    }
     const isDenied = error instanceof ProaError && error.code === "FORBIDDEN";
     if (!isDenied) throw error;
     throw error.with({ hint: name === "acquire" ? noSubcommandHint : error.hintParts.map(grantingWrite) });

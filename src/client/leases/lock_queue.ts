@@ -228,13 +228,14 @@ export class QueueEntry {
     return queue.filter(({ createRevision }) => createRevision < this.token);
   }
 
-  /** Names the holders, which a waiter does not know. */
+  /** Names the holders, which a waiter does not know. If the cluster is unreachable, that error is the cause. */
   private async timeoutError(): Promise<NotAppliedError> {
     const { name, limit } = this.request;
     const lookup = this.readHead({ timeoutMs: holderLookupMs, signal: limit.signal });
     const [head] = await Promise.all([lookup.catch(() => null), this.session.abandon()]);
     const outage = head === null ? this.sessions.router.outageError(`lock ${name}`) : null;
-    if (outage !== null) return new NotAppliedError("WAIT_TIMEOUT", outage.message, outage.detail);
+    if (outage !== null)
+      return new NotAppliedError("WAIT_TIMEOUT", outage.message, { ...outage.detail, cause: outage });
     const by = head === null || head.matches === 0 ? "" : ` by ${this.summaryOf(head, head.matches).holders}`;
     const isCutShort = by === "" && isShortTimeout(limit.timeoutMs);
     const problem = isCutShort ? "the timeout was too short" : `it was still held after ${limit.timeoutMs} ms${by}`;
