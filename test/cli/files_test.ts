@@ -81,6 +81,14 @@ test("an empty certificate name is refused for its length", () =>
     );
   }));
 
+test("the host of a certificate has no port, even if it consists of hexadecimal digits", () =>
+  inTempDirectory(async (HOME) => {
+    const p = commandsIn(HOME);
+    expect(await p("cert ca --dir .", "cert node db1 ::1 [fd00::1] ::ffff:10.0.0.1 --dir .")).toEqual([]);
+    for (const host of ["db1:4001", "node1:4001", "1:2:3", ":"])
+      expect(await p(`cert node ${host} --name other --dir .`)).toEqual([expect.stringContaining("not a host name")]);
+  }));
+
 test("certificates are written all or none, and never over the files of their CA", () =>
   inTempDirectory(async (HOME) => {
     const p = commandsIn(HOME);

@@ -147,11 +147,7 @@ function validateName(name: string): void {
 /** Validates a subject alternative name: a host name, `*.example.org` or an IP address. */
 function checkedHost(host: string): string {
   const bare = host.replace(/^\[(.*)\]$/, "$1");
-  if (
-    /^[0-9a-f:]+$/i.test(bare) ||
-    (isIP(bare) === 6 && !bare.includes("%")) ||
-    /^(?:\*\.)?[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9])?$/.test(bare)
-  )
+  if ((isIP(bare) === 6 && !bare.includes("%")) || /^(?:\*\.)?[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9])?$/.test(bare))
     return bare;
   throw new ProaError(
     "USAGE",
