@@ -19,6 +19,8 @@ export interface Context {
   readonly authentication: Authentication;
   /** The flags with credentials on the command line, without variables and contexts. */
   readonly credentialFlags?: CredentialFlags;
+  /** The value of `--space`, if it selects another space than PROA_SPACE does. A context's space does not count. */
+  readonly explicitSpace?: string | undefined;
   /** The global options with the saved context as it is now. Throws USAGE if that context does not exist. */
   readonly resolveGlobals?: () => Globals;
   /** For a command that waits for its context: the names that were saved before `globals` was resolved. */

@@ -121,7 +121,9 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       try {
         const credentials = await authenticate(context, { ...traits, isNode: command.runsNode === true });
         const authentication = { ...credentials, clusterId: globals.clusterId };
-        context = { ...context, authentication, credentialFlags: globals, resolveGlobals: resolve, earlierContexts };
+        const explicitSpace = globals.space === env["PROA_SPACE"] ? undefined : globals.space;
+        const flags = { credentialFlags: globals, explicitSpace };
+        context = { ...context, ...flags, authentication, resolveGlobals: resolve, earlierContexts };
         if (command.timeLimit === "own") stopTimer?.();
         return await runCommand(command, input, context);
       } catch (error) {

@@ -127,6 +127,16 @@ test("a watch never replaces the file behind a descriptor", () =>
     ]);
   }));
 
+test("a backup of all spaces overrides the space of a context or a variable, but not --space", () =>
+  withHomeAndNode(async (HOME, endpoint) => {
+    const p = commandsIn(HOME);
+    await p(`context add team --endpoints ${endpoint} --space s`, "context use team", "space create s");
+    expect(await p("backup save --all saved --space s")).toEqual([expect.stringContaining("mutually exclusive")]);
+    expect(await p("backup save --all saved")).toEqual([]);
+    expect(await commandsIn(HOME, { PROA_SPACE: "s" })("backup save --all saved")).toEqual([]);
+    expect(readdirSync(join(HOME, "saved")).sort()).toEqual(["default.snapshot", "s.snapshot"]);
+  }));
+
 test("a backup to a directory replaces no file if that of one space cannot be written", () =>
   withHomeAndNode(async (HOME, endpoint) => {
     await commandsIn(HOME, { PROA_ENDPOINTS: endpoint })("space create s", "backup save --all saved");

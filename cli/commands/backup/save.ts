@@ -30,7 +30,7 @@ export async function saveSnapshot(
 ): Promise<void> {
   const data = flags.config === undefined ? flags.data : (await nodeDirectoryOf(flags, context.env)).data;
   const { space } = context.globals;
-  if (all && space !== null && space !== context.env["PROA_SPACE"])
+  if (all && context.explicitSpace !== undefined)
     throw usageError("backup save", "--all and --space are mutually exclusive");
   if (data !== undefined && consistency === "stale") {
     throw new ProaError(

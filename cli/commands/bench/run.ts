@@ -22,11 +22,10 @@ const progressIntervalMs = 1000;
 
 export async function runBench(request: BenchRequest, outerContext: Context): Promise<void> {
   const plan = planOf(request);
-  const { space } = outerContext.globals;
-  const isSpaceExplicit = space !== outerContext.env["PROA_SPACE"];
+  const { explicitSpace: space = "default" } = outerContext;
   const context =
     request.local === undefined ? outerContext : { ...outerContext, globals: { ...outerContext.globals, space: null } };
-  if (request.local !== undefined && isSpaceExplicit && space !== null && space !== "default")
+  if (request.local !== undefined && space !== "default")
     throw usageError("bench", `--local starts a new cluster, which has no space ${space}`);
   if (request.loss !== undefined || (request.transport ?? []).length > 1) {
     const { runTransports } = await import("./transports.ts");
