@@ -78,7 +78,9 @@ test("add adds and promotes, --learner skips the promotion, and an existing lear
     expect([learner.status, learner.stdout]).toEqual([0, "node 5 added as a learner\n"]);
     const again = await run("cluster add 4 h:4004 --learner");
     expect([again.status, again.stdout]).toEqual([0, "node 4 is a learner already\n"]);
-    expect((await run("cluster add 4 h:4004 -q")).stdout).toBe("");
+    for (const other of ["h:4005", "h:4005 --learner", "g:4004 --dry-run", "h:4004 h:80"])
+      expect((await run(`cluster add 4 ${other}`)).stderr).toContain("it is a learner at h:4004");
+    expect((await run("cluster add 4 H:4004 h:5004 -q")).stdout).toBe("");
   });
   expect(sent).toEqual([
     { add: { id: 5, replicate: "h:4005", service: "h:80" }, plan: false },

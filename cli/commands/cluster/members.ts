@@ -56,9 +56,12 @@ export async function add(
   const [server] = parseServers([String(id), address, ...(client === undefined ? [] : [client])].join(","));
   if (server === undefined) throw new ProaError("INTERNAL", "Expected exactly one address");
   const add = addressesOf({ ...server, id });
-  const current = await currentAsChange(context);
-  if (current.before.learners.includes(id)) {
-    if (learner || plan) return printChange(context, current, `node ${id} is a learner already`);
+  const current = await adminOf(context).members();
+  if (current.learners.includes(id)) {
+    const known = current.servers.find((other) => other.id === id);
+    if (known !== undefined)
+      requireSameAddresses(known, client === undefined ? [add.replicate] : [add.replicate, add.service]);
+    if (learner || plan) return printChange(context, asChange(current), `node ${id} is a learner already`);
   } else {
     const added = await adminOf(context).addLearner(add, { dryRun: plan });
     if (plan) return showPlan(added, context);
@@ -68,6 +71,22 @@ export async function add(
     throw error instanceof ProaError && error.applied === "no" ? notPromotedError(add, error, context) : error;
   });
   printChange(context, promoted, `node ${id} votes   ${changeText(promoted)}`);
+}
+
+/** Repeating the command finishes it, but cannot move a learner. `given` has the peer address, and maybe that for clients. */
+function requireSameAddresses({ id, replicate, service }: MemberAddresses, given: readonly string[]): void {
+  const known = [replicate, service].slice(0, given.length);
+  if (known.join().toLowerCase() === given.join().toLowerCase()) return;
+  throw new ProaError(
+    "MEMBERSHIP_REFUSED",
+    `Cannot add node ${id} at ${given.join(" ")}: it is a learner at ${known.join(" ")}`,
+    {
+      hint: [
+        "add the new address under another id; if the learner's address is wrong, remove it: ",
+        proa`cluster remove ${id}`,
+      ],
+    },
+  );
 }
 
 /** The error for a node that was added as a learner but not promoted. */
@@ -212,7 +231,10 @@ function votersIn(ids: string): readonly MemberReference[] {
 }
 
 async function currentAsChange(context: Context): Promise<Change> {
-  const { voters, learners } = await adminOf(context).members();
+  return asChange(await adminOf(context).members());
+}
+
+function asChange({ voters, learners }: Json<"members">): Change {
   return { changed: false, before: { voters, learners }, after: { voters, learners } };
 }
 
