@@ -11,7 +11,8 @@ export interface StateMachine<
   /**
    * Executes a committed command. The result and the new state must depend only on the arguments and the old state.
    * Throw {@link RejectedError}, before changing anything, to reject the command. Any other exception stops the replica.
-   * So does a result that the codec cannot encode: on the proposing replica, or with a request id on every replica.
+   * So does a result that the codec cannot encode: on the proposing replica, on each replica with `onApplied`, and with
+   * a request id on every replica.
    */
   apply(command: Command, context: ApplyContext): Result;
   /** Reads the state without changing it. An exception fails only this read. */
