@@ -4,10 +4,10 @@ import { join, posix } from "node:path";
 import type { BackupSource } from "./plain_file.ts";
 import { isS3Address, parseS3Address } from "../service/backup/s3_address.ts";
 import { openTarget } from "../service/backup/open_target.ts";
-import { ProaError } from "../lib/errors.ts";
+import { type ErrorCode, ProaError } from "../lib/errors.ts";
 import { requireIdentity } from "../service/backup/encryption.ts";
 import type { BackupTarget } from "../service/backup/target.ts";
-import { listBackups, type StoredBackup } from "../service/backup/listing.ts";
+import { listBackups, readHeader, type StoredBackup } from "../service/backup/listing.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
 
 export interface BackupAccess {
@@ -33,20 +33,68 @@ export async function findBackup(address: string, access: BackupAccess, ambiguit
   const { identities } = access;
   if (!isS3Address(address)) {
     const isDirectory = statSync(address, { throwIfNoEntry: false })?.isDirectory() === true;
-    const isTarget = isDirectory && !existsSync(join(address, spaceFileName("default")));
-    const newest = isTarget ? await newestIn(await openTarget(address, access), access, ambiguity) : null;
+    const target = isDirectory ? await openTarget(address, access) : null;
+    const isManual = target !== null && existsSync(join(address, spaceFileName("default")));
+    if (isManual) await checkNoneIsNewer(target, access, ambiguity);
+    const newest = target === null || isManual ? null : await newestIn(target, access, ambiguity);
     const path = newest === null ? address : join(address, newest);
     return { path, name: path, identities, pauseMs: access.pauseMs };
   }
   const { bucket, path, query } = parseS3Address(address);
   const { dir, base } = posix.parse(path);
-  const isFile = /\.(snapshot|db|gz|zst|age)$/.test(base);
-  const target = await openTarget(isFile ? `s3://${bucket}/${dir}${query}` : address, access);
-  const file = isFile ? base : await newestIn(target, access, ambiguity);
-  if (file === null) throw new ProaError("NOT_FOUND", `Cannot read ${address}: it holds no scheduled backup`);
+  const scheduled = async (): Promise<BackupSource | null> => {
+    const target = await openTarget(address, access);
+    const newest = await newestIn(target, access, ambiguity);
+    return newest === null ? null : sourceIn(target, newest, identities);
+  };
+  if (!/\.(snapshot|db|gz|zst|age)$/.test(base)) {
+    const source = await scheduled();
+    if (source === null) throw new ProaError("NOT_FOUND", `Cannot read ${address}: it holds no scheduled backup`);
+    return source;
+  }
+  const folder = await openTarget(`s3://${bucket}/${dir}${query}`, access);
+  const file = sourceIn(folder, base, identities);
+  if (await hasBytes(folder, base)) return file;
+  // The prefix of scheduled backups may look like the name of a file. Otherwise reading the file reports the error.
+  return (await scheduled().catch(nullFor("FORBIDDEN"))) ?? file;
+}
+
+function sourceIn(target: BackupTarget, file: string, identities: readonly string[]): BackupSource {
   const name = target.addressOf(file);
   if (file.endsWith(".age")) requireIdentity(identities, name);
   return { path: "-", input: target.read(file), name, identities };
+}
+
+/** Some stores serve a prefix as an empty file. */
+async function hasBytes(target: BackupTarget, file: string): Promise<boolean> {
+  const chunks = target.read(file)[Symbol.asyncIterator]();
+  const first = await chunks.next().catch(nullFor("NOT_FOUND"));
+  await chunks.return?.();
+  return first !== null && first.done !== true;
+}
+
+function nullFor(code: ErrorCode): (error: unknown) => null {
+  return (error) => {
+    if (error instanceof ProaError && error.code === code) return null;
+    throw error;
+  };
+}
+
+/** For a directory of `backup save --all`, which may be the target of scheduled backups too. */
+async function checkNoneIsNewer(target: BackupTarget, { note }: BackupAccess, ambiguity: Ambiguity): Promise<void> {
+  const scheduled = await listBackups(target);
+  if (scheduled.length === 0) return;
+  const manual = await readHeader(target, spaceFileName("default"));
+  const isOlder = ({ cluster, index }: StoredBackup): boolean =>
+    manual !== null && cluster === manual.cluster && index !== null && index < manual.index;
+  const newer = scheduled.findLast((backup) => !isOlder(backup));
+  if (newer === undefined) return;
+  const problem = "the directory holds the files of backup save --all, and a scheduled backup that may be newer";
+  const address = quoteWord(target.addressOf(newer.name));
+  if (ambiguity === "note") return note(`${problem}: ${address}`);
+  throw new ProaError("USAGE", `Cannot choose a backup: ${problem}`, {
+    hint: `name the file ${address}, or move the other files to a directory of their own`,
+  });
 }
 
 async function newestIn(target: BackupTarget, { note }: BackupAccess, ambiguity: Ambiguity): Promise<string | null> {

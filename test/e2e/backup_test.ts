@@ -84,7 +84,7 @@ const noWeed = missing(["weed", "curl"]);
 test.skipIf(noWeed !== null)(`a wiped node is restored from its scheduled backups in S3${leftOut(noWeed)}`, () =>
   withBucket((endpoint) =>
     withVariables({}, async (cluster) => {
-      const address = `s3://backups/my+prod?endpoint=${endpoint}`;
+      const address = `s3://backups/my+prod.db?endpoint=${endpoint}`;
       const backup = (line: string, env = {}) =>
         run(proaBinary(), ["backup", ...line.split(" ")], { env: { ...credentials, ...env } });
       const [client, value] = [cluster.client("a"), randomBytes(450_000).toString("hex")];
@@ -102,7 +102,7 @@ test.skipIf(noWeed !== null)(`a wiped node is restored from its scheduled backup
       const restore = `restore ${address} --id 1 --servers ${cluster.servers} --data ${cluster.data(1)}`;
       expect(await backup(restore, { AWS_SECRET_ACCESS_KEY: "wrong" })).toMatchObject({ status: 8 });
       expect(await backup(restore, { AWS_SECRET_ACCESS_KEY: "" })).toMatchObject({ status: 2 });
-      expect(await backup(restore.replace("prod", "prod/no.snapshot"))).toMatchObject({ status: 5 });
+      expect(await backup(restore.replace("prod.db", "prod.db/no.snapshot"))).toMatchObject({ status: 5 });
       expect(await backup(restore)).toMatchObject({ status: 0, stderr: expect.stringContaining("paused") });
       await cluster.restart(1);
       expect((await cluster.client("a").get("k9")).text === value).toBe(true);

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { ProaError } from "../../src/lib/errors.ts";
-import { writeFileSync, readdirSync } from "node:fs";
+import { writeFileSync, readdirSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { type BackupName, type StoredBackup, backupName, listBackups } from "../../src/service/backup/listing.ts";
 import { type Retention, expiredBackups } from "../../src/service/backup/retention.ts";
@@ -140,6 +140,25 @@ test("a restore does not choose between clusters, or past a corrupt file that ma
     const renamed = store(directory, backupAt(4), backupAt(4, { cluster: "bbbbbbbb" }));
     expect(await chosenIn(directory)).toContain("backups of 2 clusters");
     expect(await chosenIn(directory, "note")).toBe(renamed);
+  }));
+
+test("a restore does not take a manual backup if a scheduled one in its directory may be newer", () =>
+  inTempDirectory(async (directory) => {
+    const saveAll = (backup: StoredBackup): void =>
+      renameSync(join(directory, store(directory, backup)), join(directory, "default.snapshot"));
+    const scheduled = store(directory, backupAt(3, { index: 20 }));
+    saveAll(backupAt(1, { index: 21 }));
+    expect(await chosenIn(directory)).toBe(basename(directory));
+    for (const other of [
+      { index: 19 },
+      { index: 20 },
+      { index: 21, cluster: "bbbbbbbb" },
+      { index: 21, encrypted: true },
+    ]) {
+      saveAll(backupAt(1, other));
+      expect(await chosenIn(directory)).toContain("a scheduled backup that may be newer");
+    }
+    expect(await chosenIn(join(directory, scheduled))).toBe(scheduled);
   }));
 
 test("a write leaves the reserve of the data disk free, and removes its unfinished file", () =>

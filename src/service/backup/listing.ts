@@ -68,20 +68,28 @@ export async function listBackups(
 
 async function withHeader(target: BackupTarget, backup: StoredBackup): Promise<StoredBackup> {
   if (backup.index !== null || backup.bytes === 0) return backup;
+  return { ...backup, ...(await readHeader(target, backup.name)) };
+}
+
+/** Null if the file is corrupt or encrypted, or may not be read. */
+export async function readHeader(
+  target: BackupTarget,
+  name: string,
+): Promise<{ readonly index: number; readonly cluster: string } | null> {
   try {
     let head = new Uint8Array(0);
-    for await (const chunk of target.read(backup.name, headBytesMax)) {
+    for await (const chunk of target.read(name, headBytesMax)) {
       head = Buffer.concat([head, chunk]);
       if (head.length >= headBytesMax) break;
     }
     const { index, clusterId } = metadataIn(head);
-    return { ...backup, index, cluster: shortClusterId(clusterId) };
+    return { index, cluster: shortClusterId(clusterId) };
   } catch (error) {
     // Any other failure may be temporary, and must not make the newest backup look like the oldest.
     const isUnreadable =
       error instanceof ProaError &&
       (["FORBIDDEN", "NOT_FOUND"].includes(error.code) || error.reason === "unreadable_file");
-    if (isUnreadable || error instanceof CorruptError) return backup;
+    if (isUnreadable || error instanceof CorruptError) return null;
     throw error;
   }
 }
