@@ -11,6 +11,7 @@ import { desertedEndpoint, ok, readyNode, withServers } from "../client/foreign_
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { commandsWith, proa as inProcess } from "./in_process.ts";
 import { proa } from "./proa.ts";
+import { asContextName, isContextName } from "../../src/lib/context_name.ts";
 
 /** Its key belongs to no cluster. */
 const sample = readFileSync(fileURLToPath(new URL("../released/connection_1.json", import.meta.url)), "utf8");
@@ -160,4 +161,36 @@ test("rejects an invalid file with the reason", () => {
   ] as const)
     expect(() => checkCertificates(parseConnection(text, "import file"), "file")).toThrow(reason);
   expect(parseConnection(changed({ later: true }), "file")).toEqual(connection);
+});
+
+test("a replacement keeps the space of the context that it renews, and warns if it is no renewal", () =>
+  inTempDirectory(async (HOME) => {
+    const run = commandsWith({ cwd: HOME, env: { HOME } });
+    const spaceOf = (name: string) => readContexts({ HOME }).contexts.get(name)?.space;
+    const replace = async (changes: Partial<typeof connection>, flags = ""): Promise<string[]> => {
+      const text = connectionText({ ...connection, space: undefined, ...changes });
+      const output = await run(`proa context import - --replace ${flags}`, text);
+      return output.split("\n").filter((line) => line !== "" && !line.startsWith("imported context"));
+    };
+    const [moved, withoutFiles] = [["https://127.0.0.1:24003"], { ca: undefined, cert: undefined, key: undefined }];
+    expect(await replace({ space: "shop" })).toEqual([]);
+    // The CA identifies a cluster that has moved, and an endpoint identifies one with another CA.
+    for (const changes of [{}, { endpoints: moved }, { endpoints: moved, ...withoutFiles, user: "ada" }]) {
+      expect(await replace(changes)).toEqual([expect.stringContaining("keeps its space shop")]);
+      expect(spaceOf("ada@proa")).toBe("shop");
+    }
+    expect([await replace({ endpoints: moved, space: "default" }), spaceOf("ada@proa")]).toEqual([[], "default"]);
+
+    expect(await replace({ space: "shop" }, "--name app")).toEqual([expect.stringContaining("add --name ada@proa")]);
+    expect(await replace({ user: "bob" }, "--name app")).toEqual([expect.stringContaining("that of the user ada")]);
+    expect(spaceOf("app")).toBeUndefined();
+    const staging = { ...withoutFiles, endpoints: ["https://staging:1"], user: "ada" };
+    expect(await replace(staging)).toEqual([expect.stringContaining("another cluster, at https://127.0.0.1:24003")]);
+    expect(spaceOf("ada@proa")).toBeUndefined();
+  }));
+
+test("the contexts of different users have different names", () => {
+  const names = ["ada", "ada@example.org", "José", "Josè", "a b", "a+b", "-a", "名"].map(asContextName);
+  expect(names.slice(0, 3)).toEqual(["ada", "ada@example.org", "Jos_e9_"]);
+  expect(new Set(names.filter(isContextName)).size).toBe(names.length);
 });

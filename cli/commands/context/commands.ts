@@ -29,7 +29,7 @@ const add = command({
   args: { name: required(newName, "the name of the context") },
   options: {
     use: flag("make it the current context"),
-    replace: flag("replace an existing context of this name"),
+    replace: flag("replace an existing context of this name; for the same user and cluster, it keeps its space"),
   },
   examples: [
     {

@@ -13,7 +13,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
 import { type Connection, connectionText } from "../../../src/client/connection_file.ts";
-import { isContextName } from "../../../src/lib/context_name.ts";
+import { asContextName, isContextName } from "../../../src/lib/context_name.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
@@ -50,7 +50,7 @@ export async function exportContext(request: ExportRequest, context: Context): P
     throw withSystemdHint(error, context);
   });
   const { cluster, level } = await admin.status();
-  const name = [user, context.globals.context ?? cluster].filter(Boolean).join("@");
+  const name = [user && asContextName(user), context.globals.context ?? cluster].filter(Boolean).join("@");
   const addresses = publicEndpoints(
     servers.map(({ service }) => service),
     context,
