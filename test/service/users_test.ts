@@ -68,7 +68,8 @@ describe("a cluster with users", () => {
       };
       expect(await seen("nobody")).toEqual(["node_id", "time"]);
       const all = await seen("root");
-      for (const name of ["host", "start", "disk", "sync_ms"]) expect(all).toContain(name);
+      // The measured values, such as `disk`, are null if the machine is too busy to measure them in time.
+      for (const name of ["host", "start", "work", "sync_ms"]) expect(all).toContain(name);
     }));
 
   test("issues tokens that every node accepts until the password changes", () =>
