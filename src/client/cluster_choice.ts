@@ -198,7 +198,11 @@ export class ClusterChoice {
       this.reported.clear(); // a later call asks the endpoints again
       this.hasSurveyed = false;
       throw new ProaError("USAGE", `The endpoints belong to different clusters: ${lists}`, {
-        hint: ["list the endpoints of one cluster; ", proa`node status -e ENDPOINT`, " shows the members of each"],
+        hint: [
+          "list the endpoints of one cluster; ",
+          proa`node status -e ENDPOINT`,
+          " shows the members of each. If one is left from before a restore or recovery, stop its nodes",
+        ],
       });
     }
     if (this.chosen === null || this.hasMajority || this.isReplaced) this.chosen = first[0]?.[1] ?? null;
