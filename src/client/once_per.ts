@@ -116,9 +116,11 @@ async function observe(call: Call): Promise<{ readonly record: PeriodRecord; rea
   for (const deadline = clock.now() + timeoutMs; ; await pause(clock, retryMs, { signal, closing })) {
     const record = readRecord(name, await client.get(periodKey(name), { timeoutMs, signal }));
     const claimedMs = record.latestMs;
-    const nowMs = await call.overHttp({ timeoutMs, signal }, (http) => clusterTime(http, claimedMs - skewMsMax));
-    if (nowMs === null && clock.now() < deadline) continue;
-    if (nowMs === null) break;
+    const time = await call.overHttp({ timeoutMs, signal }, (http) => clusterTime(http, claimedMs - skewMsMax));
+    if (time === null && clock.now() < deadline) continue;
+    if (time === null) break;
+    const { nowMs } = time;
+    requireCertainPeriod(call, time);
     if (claimedMs <= nowMs + skewMsMax)
       return { record: await withOverwrittenClaim(record, { periodMs, nowMs }, versionsBelow), nowMs };
     const problem = `its last run is dated ${timeText(claimedMs)}, but the cluster's clock shows ${timeText(nowMs)}`;
@@ -129,21 +131,40 @@ async function observe(call: Call): Promise<{ readonly record: PeriodRecord; rea
   throw new NotAppliedError("NO_QUORUM", `Cannot run ${name}: no majority of voters reported their clocks`, { hint });
 }
 
+interface ClusterTime {
+  readonly nowMs: number;
+  /** The median if the voters that have not responded are ahead. */
+  readonly latestMs: number;
+}
+
+/** Throws if this host and a voter are in a later period, because a slow clock would otherwise skip the job without a word. */
+function requireCertainPeriod({ name, periodMs, platform }: Call, { nowMs, latestMs }: ClusterTime): void {
+  const laterMs = Math.min(platform.wallTime(), latestMs);
+  if (laterMs <= nowMs + skewMsMax || startOf({ periodMs, nowMs: laterMs }) === startOf({ periodMs, nowMs })) return;
+  const problem = `the clocks of the voters show ${timeText(nowMs)} and ${timeText(latestMs)}, and no majority agrees on the period`;
+  throw new NotAppliedError("NO_QUORUM", `Cannot run ${name}: ${problem}`, {
+    hint: ["find the wrong clock: ", proa`doctor`],
+  });
+}
+
 /**
  * The median of the voters' clocks; null unless a majority responds. The others count as behind, so that one wrong clock
  * never claims a future period. They count as ahead only if the median would otherwise precede `earliestMs`.
  */
-async function clusterTime(http: HttpClient, earliestMs: number): Promise<number | null> {
+async function clusterTime(http: HttpClient, earliestMs: number): Promise<ClusterTime | null> {
   const { asked, nodes } = await http.call("GET /v1/nodes", {}, "read the clocks of the cluster");
   const voters = nodes.find(({ id }) => id === asked)?.status?.members.voters ?? [];
   const responses = nodes.filter(({ id, status }) => status !== null && voters.includes(id));
   const times = responses.flatMap(({ status, age_ms: ageMs }) => (status?.time ? Date.parse(status.time) + ageMs : []));
   const majority = Math.floor(voters.length / 2) + 1;
   const medians = times.sort((a, b) => b - a).slice(times.length - majority, majority);
-  if (times.length >= majority) return medians.findLast((timeMs) => timeMs >= earliestMs) ?? medians[0] ?? null;
+  const [latestMs] = medians;
+  if (times.length >= majority && latestMs !== undefined)
+    return { nowMs: medians.findLast((timeMs) => timeMs >= earliestMs) ?? latestMs, latestMs };
   if (times.length === responses.length) return null;
   // Compatibility (0.3.0): the status has no time, so the clock of the node that responds decides.
-  return Date.parse((await http.call("GET /v1/machine", {}, "read the clock of a node")).time);
+  const nowMs = Date.parse((await http.call("GET /v1/machine", {}, "read the clock of a node")).time);
+  return { nowMs, latestMs: nowMs };
 }
 
 /** The time until the next period if this host's clock is slightly ahead and has begun it, as cron has; otherwise 0. */

@@ -214,6 +214,24 @@ test("a clock that is ahead is outvoted while another node is down", () =>
     expect(await client.oncePer("job", hourMs, succeed)).toEqual(ranIn(0));
   }));
 
+test("a slow clock fails a call instead of skipping its job while another node is down", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster, leader, follower } = scene;
+    using host = newHost(scene);
+    expect(await host.oncePer("job", hourMs, succeed)).toEqual(ranIn(0));
+    cluster.kill(follower.id);
+    const callAt = (ms: number, name = "job") => {
+      setTime(scene, ms);
+      leader.wallOffsetMs -= 4 * minuteMs;
+      return host.oncePer(name, hourMs, succeed);
+    };
+    for (const name of ["job", "new"]) {
+      const { code, message } = await rejection(callAt(hourMs + secondMs, name));
+      expect([code, message]).toEqual(["NO_QUORUM", expect.stringContaining("no majority agrees on the period")]);
+    }
+    expect(await callAt(hourMs + 5 * minuteMs)).toEqual(ranIn(1));
+  }));
+
 test("one of two voters claims no future period, even with a learner that is as far ahead", () =>
   inVirtualTime({ nodes: 2, joiners: 1 }, async ({ client, cluster, leader }) => {
     const learner = await cluster.join(3);
