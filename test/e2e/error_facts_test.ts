@@ -59,6 +59,13 @@ test(
       expect([line, hint]).toEqual([line, expect.stringContaining("--tls-san 127.0.0.9")]);
     }
 
+    const plain = await errorOf(
+      laptop,
+      `HOME=$HOME/none XDG_CONFIG_HOME= proa wait ready -e ${a.service} --timeout 2s`,
+    );
+    expect(plain).toMatchObject({ code: "WAIT_TIMEOUT", reason: "tls_required" });
+    expect(JSON.stringify(plain)).toContain("this node requires TLS");
+
     // The lease must outlast the rotation, so that a renewal is refused before the lock is lost.
     const holder = errorOf(
       laptop,

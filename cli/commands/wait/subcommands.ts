@@ -10,7 +10,7 @@ import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
-import { asProaError, type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
+import { asProaError, type Attempt, attemptText, type ErrorReason, proa, ProaError } from "../../../src/lib/errors.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
 import { securityOf } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
@@ -22,6 +22,8 @@ import type { HttpClient } from "../../../src/client/http/client.ts";
 import { describeCondition } from "../../../src/client/watch/wait_for.ts";
 import { unpin } from "../../../src/lib/pinned_endpoint.ts";
 import { isOtherCluster } from "../../../src/client/history_pin.ts";
+import { parseServerError } from "../../../src/client/http/server_error.ts";
+import type { HttpResponse } from "../../../src/client/http/exchange.ts";
 
 export async function waitForLeader(_request: unknown, context: Context): Promise<void> {
   const found = await poll(context, "a leader", async (client, context) => {
@@ -42,10 +44,11 @@ export async function waitUntilReady(_request: unknown, context: Context): Promi
     const attempts = results.map(({ endpoint, ...result }) =>
       attemptOf(
         endpoint,
-        result.kind === "failed" ? result : { cause: "rejected", reason: reasonsOf(result.response.body) },
+        result.kind === "failed" ? result : { cause: "rejected", reason: reasonsOf(result.response) },
       ),
     );
-    return { seen: [], attempts };
+    const rejections = results.map((each) => (each.kind === "answered" ? rejectionIn(each.response) : null));
+    return { seen: [], attempts, reason: rejections.find((each) => each?.reason === "tls_required")?.reason };
   });
   context.output.confirmation(found, `ready ${found.endpoint}`);
 }
@@ -118,6 +121,8 @@ const remainingMsMin = 40;
 interface Observation {
   readonly seen: readonly string[];
   readonly attempts: readonly Attempt[];
+  /** Why a node has rejected the request itself. */
+  readonly reason?: ErrorReason | undefined;
 }
 
 type Check<T> = (client: HttpClient, context: Context) => Promise<{ readonly done: T } | Observation>;
@@ -162,6 +167,7 @@ async function poll<T>(
       if (last instanceof ProaError) throw last;
       throw new ProaError("WAIT_TIMEOUT", `Timed out waiting for ${awaited}`, {
         hint: ["see ", proa`cluster status`, ", or wait longer with --timeout 1m"],
+        reason: last.reason,
         attempts: last.attempts,
         tried: [...last.seen, ...last.attempts.map(attemptText)],
       });
@@ -188,8 +194,12 @@ async function withCurrentSettings(context: Context): Promise<Context> {
   };
 }
 
-function reasonsOf(body: Uint8Array): string {
-  const json = parseJson(body);
+function rejectionIn({ body, status }: HttpResponse): ProaError | null {
+  return parseServerError(body, status);
+}
+
+function reasonsOf(response: HttpResponse): string {
+  const json = parseJson(response.body);
   const reasons = isRecord(json) && Array.isArray(json["reasons"]) ? json["reasons"].map(String) : [];
-  return reasons.join(", ") || "not ready";
+  return reasons.join(", ") || (rejectionIn(response)?.problem ?? "not ready");
 }
