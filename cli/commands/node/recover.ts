@@ -135,7 +135,7 @@ function spacesText({ store }: Survivor, spaces: readonly SpaceSurvivor[]): read
   return store.spaces.list.map(({ id, name }) => {
     const found = spaces.find(({ space }) => space.id === id)?.survivor;
     if (found === undefined || found.last.index === 0)
-      return `the space ${name} is lost: this node did not host it, or had received none of its data`;
+      return `the space ${name} is lost: this node did not host it, or had received none of its data; if you create it again, its fencing tokens start again at 1`;
     const corruptionText = found.leftOut.length === 0 ? "" : `; corrupt, and left out: ${found.leftOut.join("; ")}`;
     return `the space ${name} has ${countText(found)}; ${commitStatusText(found)}${corruptionText}`;
   });

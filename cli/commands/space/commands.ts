@@ -75,7 +75,7 @@ const rm = command({
   description:
     "Reports what would be lost and asks for confirmation. Without a terminal, or with --json, --yes is required; " +
     "otherwise the command changes nothing and exits with 2. Roles keep their permissions on the space, which " +
-    "apply to any later space of the same name.",
+    "apply to any later space of the same name. The revisions and fencing tokens of such a space start again at 1.",
   args: { name },
   options: { yes: flag("skip the confirmation", "y") },
   examples: [
