@@ -113,16 +113,16 @@ test(".env matches the runtime's parser on import and the shell on export", asyn
 });
 
 test("a directory import follows the symlinks of a Kubernetes volume, but none that lead outside", () =>
-  inTempDirectory((directory) => {
+  inTempDirectory(async (directory) => {
     const volume = join(directory, "volume");
     mkdirSync(join(volume, "..data"), { recursive: true });
     writeFileSync(join(volume, "..data/a"), "1");
     symlinkSync("..data/a", join(volume, "a"));
-    expect(directorySource(volume).skippedFiles).toEqual(["..data"]);
+    expect((await directorySource(volume)).skippedFiles).toEqual(["..data"]);
     symlinkSync("missing", join(volume, "z"));
-    expect(() => directorySource(volume)).toThrow("Cannot import z: the symbolic link is broken");
+    await expect(directorySource(volume)).rejects.toThrow("Cannot import z: the symbolic link is broken");
     symlinkSync("..", join(volume, "out"));
-    expect(() => directorySource(volume)).toThrow("leads outside");
+    await expect(directorySource(volume)).rejects.toThrow("leads outside");
   }));
 
 const words = ["a", "B", "key", "value", "__proto__", "null", "no", "sep"];
@@ -160,7 +160,7 @@ for (const format of ["json", "yaml", "env", "dir"] as const) {
         exported++;
         const source =
           format === "dir"
-            ? directorySource(path)
+            ? await directorySource(path)
             : await sourceOf(readTextChunks(path), null, { flatten: format === "json" });
         const read = [];
         for await (const pairs of source.pairs()) read.push(...pairs.map(({ command }) => command));
