@@ -3,8 +3,11 @@ import { expect, test } from "bun:test";
 import { mkdirSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { directorySource } from "../../cli/import/directory.ts";
+import { desertedEndpoint } from "../client/foreign_server.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 import { rejection } from "../helpers/errors.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { commandsWith } from "./in_process.ts";
 
 /** Each folder has two links to the previous folder, so the contents of `d0` double with each level. */
 function writeDoublingFolders(directory: string, levels: number): void {
@@ -55,4 +58,30 @@ test("signal handlers can run while the files of a directory are read", () =>
       return turns;
     });
     expect(seen).toEqual([0, 1, 2, 3]);
+  }));
+
+test("a dry run skips the comparison only if the cluster is unavailable or the user may not read", () =>
+  withSingleNode({ hasFastPasswords: true }, async ({ endpoint, client: { admin } }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
+    const dryRun = (flags: string): Promise<string> => proa(`proa kv import --dry-run ${flags}`, "a: 1\n");
+    const uncompared = /^warning: not compared with the store.*\nwould import 1 keys from yaml\na\n$/;
+    expect(await dryRun("--space none")).toEndWith("exit 2");
+    expect(await commandsWith({})(`proa kv import --dry-run -e ${await desertedEndpoint()}`, "a: 1\n")).toMatch(
+      uncompared,
+    );
+    await admin.addRole({ name: "writer", rights: [{ access: "write", prefix: "" }] });
+    await admin.addUser({ name: "ada", password: "secret", roles: ["writer"] });
+    await admin.addUser({ name: "root", password: "secret", roles: ["root"] });
+    await admin.setAuth(true);
+    expect(await dryRun("--user ada:secret")).toMatch(uncompared);
+    for (const flags of ["--user gone:secret", ""]) expect(await dryRun(flags)).toEndWith("exit 8");
+  }));
+
+test("a dry run with --delete rejects an empty input, as the import does", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
+    const line = "proa kv import --delete --dry-run --prefix";
+    expect(await proa(`${line} app/`)).toMatch(/the input is empty.*exit 2$/s);
+    expect(await proa(`${line} app/ --allow-empty-input`)).toMatch(/would import 0 keys from \w+\n$/);
+    expect(await proa(`${line} app`, "a: 1\n")).toMatch(/^warning: .* only a dry run accepts .*would import 1 keys/s);
   }));

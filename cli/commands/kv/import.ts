@@ -13,7 +13,7 @@ import type { Operation } from "../../../src/client/operation.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { exitOfCode, ProaError } from "../../../src/lib/errors.ts";
 import { emptyPrefix } from "../../../src/lib/shell_quote.ts";
 import { type CommandResult, keyText } from "../../../src/wire/mod.ts";
 import { revertInBatches } from "../../../src/client/keys/revert.ts";
@@ -70,7 +70,8 @@ export async function importFile(request: ImportRequest, context: Context): Prom
     const { reason, example, hint } = unseparated;
     if (request.delete && !request.dryRun)
       throw usageError("kv import", `${reason}, so --delete would include keys such as ${example}`, hint);
-    context.output.note(`warning: ${reason}, and none is added; ${hint}`);
+    const rejection = request.delete ? "; with --delete, only a dry run accepts this prefix" : "";
+    context.output.note(`warning: ${reason}, and none is added${rejection}; ${hint}`);
   }
   const opened = await openSource(request, "import");
   const source = prefix === undefined ? opened : underPrefix(opened, prefixBytes(prefix, "import"));
@@ -86,6 +87,12 @@ export async function importFile(request: ImportRequest, context: Context): Prom
       throw badLine(line, `--delete needs the complete input, but ${reason}`, hint);
     }
     requireChosenNesting(opened, request, "import");
+    if (input.pairs.length === 0 && !request.allowEmptyInput && !request.yes)
+      throw usageError(
+        "kv import",
+        "the input is empty, so --delete would delete the whole prefix",
+        "add --allow-empty-input if that is intended",
+      );
     const { deleted, kept } = request.dryRun
       ? { deleted: await showDryRun({ ...input, deletePrefix: prefix }, context), kept: [] }
       : await synchronize({ ...request, ...input, prefix }, context);
@@ -118,8 +125,7 @@ async function showDryRun(
   const first = pairs.slice(0, shownMax).map(({ command }) => command.key);
   using client = libraryClient(context);
   const plan = await readPlan(client, { pairs, form, spool }, deletePrefix).catch((error: unknown) => {
-    // A file can be checked without a cluster.
-    if (error instanceof ProaError && error.reason !== "other_cluster" && deletePrefix === null) return error;
+    if (error instanceof ProaError && deletePrefix === null && allowsUncomparedRun(error)) return error;
     throw error;
   });
   const writes = plan instanceof ProaError ? pairs : plan.writes;
@@ -146,18 +152,17 @@ async function showDryRun(
   return plan.extra.map(({ key }) => key);
 }
 
+/** A file can be checked while no cluster is available, and an import needs no read permission. */
+function allowsUncomparedRun({ code, exit }: ProaError): boolean {
+  return exit === exitOfCode.UNREACHABLE || code === "FORBIDDEN";
+}
+
 /** Makes the prefix equal to the input. Writes only the differences, and deletes last. Keeps a key that has changed meanwhile. */
 async function synchronize(
   request: ImportRequest & ImportInput & { readonly prefix: string },
   context: Context,
 ): Promise<Readonly<Record<"deleted" | "kept", readonly Uint8Array[]>>> {
   const { pairs, form, prefix, yes } = request;
-  if (pairs.length === 0 && !request.allowEmptyInput && !yes)
-    throw usageError(
-      "kv import",
-      "the input is empty, so --delete would delete the whole prefix",
-      "add --allow-empty-input if that is intended",
-    );
   if (prefix === "" && !request.allowEmptyPrefix && !yes) {
     await confirmEveryKey("Replace every key", context).catch((error: unknown) => {
       throw error instanceof ProaError ? error.with({ hint: "--allow-empty-prefix skips the question" }) : error;
