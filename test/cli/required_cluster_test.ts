@@ -15,7 +15,7 @@ import { withSingleNode } from "../cluster/single_node.ts";
 import { serve } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { commandsWith } from "./in_process.ts";
-import { proa as executable } from "./proa.ts";
+import { proa as executable, proaCommand } from "./proa.ts";
 
 /** The id of a single node with another lineage. */
 const otherId = "012345-aaaaaa";
@@ -99,6 +99,39 @@ test("lock, run and the lines of a shell start nothing on another cluster", () =
       expect([line, status, stdout]).toEqual([line, 9, ""]);
     }
   }));
+
+test("with --cluster-id, a job uses the cluster of its command, whatever the shell selects", () =>
+  inTempDirectory((HOME) =>
+    withSingleNode((own) =>
+      withSingleNode({ directoryNumber: 2 }, async (other) => {
+        const proa = commandsWith({ env: { HOME } });
+        await proa(`proa context add other --use -e ${other.endpoint}`);
+        await proa(`proa context add own -e ${own.endpoint}`);
+        const PROA_CONNECTION = JSON.stringify({ format: "proa-connection", version: 1, endpoints: [other.endpoint] });
+        const rows = [
+          ["lock l", { PROA_CONNECTION }],
+          [`lock l -e ${own.endpoint}`, {}],
+          ["run --prefix app/ --context own", { PROA_ENDPOINTS: other.endpoint }],
+        ] as const;
+        for (const [line, variables] of rows) {
+          const args = [
+            ...line.split(" "),
+            "--cluster-id",
+            "012345-678da0",
+            "--",
+            ...proaCommand,
+            "kv",
+            "incr",
+            "jobs",
+          ];
+          expect(await executable(args, { env: { HOME, PROA_TIMEOUT: "30s", ...variables } })).toMatchObject({
+            status: 0,
+          });
+        }
+        expect([(await own.client.get("jobs"))?.text, await other.client.get("jobs")]).toEqual(["3", null]);
+      }),
+    ),
+  ));
 
 test("a shell passes --cluster-id on to the lines that connect", () =>
   withSingleNode((own) =>
