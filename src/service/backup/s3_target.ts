@@ -1,5 +1,6 @@
 /** Stores backups in an S3-compatible bucket, with the AWS SDK. */
 import {
+  type _Object,
   AbortMultipartUploadCommand,
   type CompletedPart,
   CompleteMultipartUploadCommand,
@@ -7,6 +8,7 @@ import {
   DeleteObjectCommand,
   GetObjectCommand,
   ListMultipartUploadsCommand,
+  ListObjectsCommand,
   ListObjectsV2Command,
   PutObjectCommand,
   S3Client,
@@ -27,6 +29,15 @@ import { withoutCredentials } from "../../lib/secrets.ts";
 export interface S3Options extends TargetOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
+
+/** One response of a listing. `next` requests the following page. */
+interface Page<Item, Cursor> {
+  readonly items: readonly Item[] | undefined;
+  readonly isTruncated: boolean | undefined;
+  readonly next: Cursor | undefined;
+}
+
+type UploadMarkers = Readonly<Record<"KeyMarker" | "UploadIdMarker", string | undefined>>;
 
 /** Bounds the memory of an upload. Some stores require parts of equal size; 10,000 parts allow 78 GiB. */
 const partBytes = 8 * 1024 * 1024;
@@ -99,17 +110,25 @@ export class S3Target implements BackupTarget {
   }
 
   async list(): Promise<readonly StoredFile[]> {
-    const files: StoredFile[] = [];
-    const input = { Bucket: this.address.bucket, Prefix: this.prefix, Delimiter: "/" };
-    let token: string | undefined;
-    do {
-      const command = new ListObjectsV2Command({ ...input, ContinuationToken: token });
-      const page = await this.client.send(command, this.sendOptions).catch(this.fail);
-      for (const { Key = "", Size: bytes = 0 } of page.Contents ?? [])
-        if (Key.startsWith(this.prefix)) files.push({ name: Key.slice(this.prefix.length), bytes });
-      token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
-    } while (token !== undefined);
-    return files;
+    const { client, sendOptions, prefix } = this;
+    const input = { Bucket: this.address.bucket, Prefix: prefix, Delimiter: "/" };
+    const byToken = async (ContinuationToken?: string): Promise<Page<_Object, string>> => {
+      const page = await client.send(new ListObjectsV2Command({ ...input, ContinuationToken }), sendOptions);
+      return { items: page.Contents, isTruncated: page.IsTruncated, next: page.NextContinuationToken };
+    };
+    const byMarker = async (Marker?: string): Promise<Page<_Object, string>> => {
+      const page = await client.send(new ListObjectsCommand({ ...input, Marker }), sendOptions);
+      return {
+        items: page.Contents,
+        isTruncated: page.IsTruncated,
+        next: page.NextMarker || page.Contents?.at(-1)?.Key,
+      };
+    };
+    // Some stores, such as early versions of Ceph, respond in the first version of the listing, which has no tokens.
+    const objects = (await allPages(byToken).catch(this.fail)) ?? (await allPages(byMarker).catch(this.fail));
+    return (objects ?? this.failIncompleteListing())
+      .filter(({ Key = "" }) => Key.startsWith(prefix))
+      .map(({ Key = "", Size: bytes = 0 }) => ({ name: Key.slice(prefix.length), bytes }));
   }
 
   async write(
@@ -177,12 +196,20 @@ export class S3Target implements BackupTarget {
   }
 
   async removeUnfinished(isAbandoned: (name: string) => boolean): Promise<void> {
-    const command = new ListMultipartUploadsCommand({ Bucket: this.address.bucket, Prefix: this.prefix });
-    const { Uploads = [] } = await this.client.send(command, this.sendOptions).catch(this.fail);
-    for (const { Key = "", UploadId } of Uploads) {
+    const input = { Bucket: this.address.bucket, Prefix: this.prefix };
+    const uploads = await allPages(async (markers?: UploadMarkers) => {
+      const page = await this.client.send(new ListMultipartUploadsCommand({ ...input, ...markers }), this.sendOptions);
+      const next = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
+      return { items: page.Uploads, isTruncated: page.IsTruncated, next };
+    }).catch(this.fail);
+    for (const { Key = "", UploadId } of uploads ?? this.failIncompleteListing()) {
       const name = Key.slice(this.prefix.length);
       if (isAbandoned(name)) await this.abort(name, UploadId).catch(this.fail);
     }
+  }
+
+  private failIncompleteListing(): never {
+    throw targetError("UNREACHABLE", `list ${this.where}`, "the store truncates the listing, and does not continue it");
   }
 
   /** The store keeps and bills the parts of an upload until it is aborted, so this also runs while the node stops. */
@@ -209,6 +236,22 @@ export class S3Target implements BackupTarget {
 
   private failedCall(): FailedCall {
     return { where: this.where, request: this.transport.last, programFailure: this.programFailure };
+  }
+}
+
+/** The items of a whole listing. Null if a truncated page has no cursor, or repeats an earlier cursor. */
+async function allPages<Item, Cursor>(
+  pageAt: (cursor?: Cursor) => Promise<Page<Item, Cursor>>,
+): Promise<readonly Item[] | null> {
+  const all: Item[] = [];
+  const used = new Set<string>();
+  for (let cursor: Cursor | undefined; ;) {
+    const { items = [], isTruncated, next } = await pageAt(cursor);
+    for (const item of items) all.push(item);
+    if (isTruncated !== true) return all;
+    if (next === undefined || next === "" || used.has(JSON.stringify(next))) return null;
+    used.add(JSON.stringify(next));
+    cursor = next;
   }
 }
 

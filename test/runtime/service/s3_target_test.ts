@@ -12,7 +12,7 @@ import { credentials } from "../../helpers/s3_server.ts";
 import type { S3Options } from "../../../src/service/backup/s3_target.ts";
 import type { BackupTarget } from "../../../src/service/backup/target.ts";
 import { openTarget } from "../../../src/service/backup/open_target.ts";
-import { withS3Mock, sendS3Error } from "../../helpers/s3_mock.ts";
+import { type S3Mock, withS3Mock, sendS3Error } from "../../helpers/s3_mock.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { validFor } from "../../../src/net/tls/member_certificate.ts";
 import { until } from "../../helpers/until.ts";
@@ -63,6 +63,37 @@ for (const [what, interrupt] of [
       expect(mock.requests.at(-1)?.request.headers.range).toMatch(/^bytes=[1-9]\d*-$/);
     }));
 }
+
+/** Serves the names a, b and c on a page each, and reads the position from the query parameter `cursor`. */
+function paged(cursor: string, nextTag: string | null): S3Mock["fault"] {
+  const keys = ["a+b/a", "a+b/b", "a+b/c"];
+  return (operation, request, response) => {
+    if (operation === "abort") return false;
+    const at = keys.indexOf(new URL(request.url ?? "", "http://store").searchParams.get(cursor) ?? "") + 1;
+    const tag = operation === "list" ? "Contents" : "Upload";
+    const item = `<${tag}><Key>${keys[at]}</Key><UploadId>1</UploadId></${tag}>`;
+    const next = nextTag === null ? "" : `<${nextTag}>${keys[at]}</${nextTag}>`;
+    return Boolean(response.end(`<Result><IsTruncated>${at < 2}</IsTruncated>${next}${item}</Result>`));
+  };
+}
+
+test("a truncated listing continues by token or by marker, or fails", () =>
+  withS3Mock(async (mock) => {
+    const target = await targetAt(mock.endpoint);
+    const names = (): Promise<string> => target.list().then((files) => files.map(({ name }) => name).join(), String);
+    for (mock.fault of [
+      paged("continuation-token", "NextContinuationToken"),
+      paged("marker", "NextMarker"),
+      paged("marker", null),
+    ])
+      expect(await names()).toBe("a,b,c");
+    for (mock.fault of [paged("ignored", null), paged("ignored", "NextContinuationToken")])
+      expect(await names()).toContain("the store truncates the listing");
+    mock.fault = paged("key-marker", "NextKeyMarker");
+    mock.uploads.set("a+b/c", []);
+    await target.removeUnfinished((name) => name === "c");
+    expect(mock.uploads.size).toBe(0);
+  }));
 
 test("a web page is not taken for an empty bucket", () =>
   withS3Mock(async (mock) => {
