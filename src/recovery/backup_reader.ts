@@ -2,6 +2,7 @@
 import { statSync, existsSync } from "node:fs";
 import { isBoltFile } from "./bolt_file.ts";
 import { type Store, ValueCache, type ValueStorage } from "../store/mod.ts";
+import { assert } from "../lib/assert.ts";
 import { CorruptError, ProaError, wrongFormatIn } from "../lib/errors.ts";
 import {
   BackupFile,
@@ -12,7 +13,7 @@ import {
   type SavedSnapshot,
 } from "../storage/mod.ts";
 import { type BackupSource, withPlainFile } from "./plain_file.ts";
-import { spaceFileIn } from "./backup_location.ts";
+import { spaceFileIn, spaceFileName } from "./backup_location.ts";
 import type { GroupId } from "../raft/mod.ts";
 import { defaultSpace } from "../wire/mod.ts";
 
@@ -26,9 +27,18 @@ interface BackupReaders<T> {
   etcd(file: RandomAccessFile): T;
 }
 
+interface Origin {
+  readonly clusterId: string;
+  /** Unknown if the node no longer listed the space. Compatibility (0.1.0): its files record only the group. */
+  readonly space: string | undefined;
+  readonly group: GroupId;
+}
+
 /** A verified backup. `Space` is what a command keeps of each space. */
 export interface BackupContents<Space> {
   readonly digest: string;
+  /** Where `main` was saved from. Null for a snapshot of etcd. */
+  readonly origin: Origin | null;
   readonly main: Space;
   readonly others: ReadonlyMap<string, Space>;
   /** The spaces that the backup itself reports as missing. */
@@ -76,28 +86,51 @@ export function contentsOf<Space extends { readonly store: Store | null }>(
   const others = new Map<string, Space>();
   for (const [name, saved] of backup.others)
     others.set(name, load(saved, main.store?.spaces.named(name)?.id ?? saved.meta.group));
-  return { digest, main, others, missing: backup.missing };
+  const { facts, meta } = backup.main;
+  const origin = { clusterId: facts.clusterId, space: facts.space || undefined, group: meta.group };
+  return { digest, origin, main, others, missing: backup.missing };
 }
 
 /**
  * Reads a directory with one file per space. `default.snapshot` may itself hold several spaces; the other files add to
- * or replace them.
+ * or replace them. Throws DATA_FOREIGN for a file of another space or cluster.
  */
 export async function readDirectory<Contents extends BackupContents<{ readonly store: Store | null }>>(
   directory: BackupSource,
   read: (file: BackupSource, group: GroupId) => Promise<Contents>,
 ): Promise<Contents> {
-  const first = await read(spaceFileIn(directory, defaultSpace), 0);
+  const firstFile = spaceFileIn(directory, defaultSpace);
+  const first = await read(firstFile, 0);
+  if (first.origin !== null) checkOrigin(firstFile, first.origin, { ...first.origin, space: defaultSpace, group: 0 });
   const others = new Map(first.others);
   const digests = [first.digest];
   for (const { name, id } of first.main.store?.spaces.list ?? []) {
     const file = spaceFileIn(directory, name);
     if (!existsSync(file.path)) continue;
-    const { main, digest } = await read(file, id);
+    const { main, digest, origin } = await read(file, id);
+    assert(first.origin !== null, "a snapshot of etcd lists spaces");
+    checkOrigin(file, origin, { clusterId: first.origin.clusterId, space: name, group: id });
     others.set(name, main);
     digests.push(digest);
   }
   return { ...first, others, digest: digests.join() };
+}
+
+/** The files of a directory may differ in their node and their time, because a missing space can be saved later. */
+function checkOrigin(file: BackupSource, found: Origin | null, expected: Origin): void {
+  const problem = originProblem(found, expected);
+  if (problem === null) return;
+  throw new ProaError("DATA_FOREIGN", `Cannot use ${file.name}: ${problem}`, {
+    hint: "replace the file, or move it out of the directory; a file that you name itself is restored as the space default",
+  });
+}
+
+function originProblem(found: Origin | null, { clusterId, space, group }: Origin): string | null {
+  if (found === null) return "it is a snapshot of etcd";
+  if (found.clusterId !== clusterId)
+    return `it is from the cluster ${found.clusterId}, but ${spaceFileName(defaultSpace)} is from ${clusterId}`;
+  if (found.space === undefined) return found.group === group ? null : `it holds another space than ${space}`;
+  return found.space === space ? null : `it holds the space ${found.space}, not ${space}`;
 }
 
 /**

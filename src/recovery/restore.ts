@@ -198,6 +198,7 @@ function loadFile(
       assert(store.appliedIndex > 0, "an imported store is at index 0, for which no snapshot is written");
       return {
         digest,
+        origin: null,
         main: { store, replica: null, last: { index: store.appliedIndex, term: 1 } },
         others: new Map(),
         missing: [],

@@ -9,6 +9,7 @@ import { isInheritedCa } from "../../src/service/join/inherited_ca.ts";
 import { caRecord } from "../../src/service/join/join_records.ts";
 import { BackupEncoder, BackupFile, fileOfBytes, restoreDirectory } from "../../src/storage/mod.ts";
 import { Store } from "../../src/store/mod.ts";
+import { commandsWith } from "../cli/in_process.ts";
 import { rejection } from "../helpers/errors.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -26,7 +27,7 @@ const [main, team, newerMain, newerTeam] = ["older", "newer"].flatMap((value) =>
     cluster.settle();
     const store = cluster.leader(group).storeOf(group);
     const bytes = savedSnapshot({ group, index: store.appliedIndex }, { space }, imageSlices(store));
-    return { space, bytes, revision: store.revision };
+    return { space, bytes, store, revision: store.revision };
   }),
 );
 
@@ -102,6 +103,29 @@ test("each file of a backup directory contributes to the cluster id", () =>
       ids.add(owner.clusterId);
     }
     expect(ids.size).toBe(2);
+  }));
+
+test("a backup directory accepts a later file of a space, but no file of another space or cluster", () =>
+  inTempDirectory(async (file) => {
+    const fileOf = (facts: object, group = groups[team.space]) =>
+      savedSnapshot({ group, index: team.store.appliedIndex }, facts, imageSlices(team.store));
+    const rows = [
+      [team.space, fileOf({ space: team.space, nodeId: 9, version: "later" }), null],
+      [team.space, fileOf({}), null],
+      [team.space, fileOf({ space: "hr" }), `it holds the space hr, not ${team.space}`],
+      [team.space, fileOf({}, 7), "it holds another space"],
+      [team.space, main.bytes, "it holds the space default"],
+      [team.space, fileOf({ space: team.space, clusterId: "f".repeat(32) }), "it is from the cluster ffff"],
+      ["default", team.bytes, `it holds the space ${team.space}, not default`],
+    ] as const;
+    const proa = commandsWith({ cwd: file });
+    for (const [at, [space, bytes, problem]] of rows.entries()) {
+      writeFileSync(join(file, "default.snapshot"), main.bytes);
+      writeFileSync(join(file, `${space}.snapshot`), bytes);
+      const expected = problem === null ? /^$/ : new RegExp(`${space}.snapshot: ${problem}.*exit 9$`, "s");
+      expect(await proa(`proa backup restore . --data ${at} -q`)).toMatch(expected);
+      expect(await proa("proa backup info .")).toMatch(problem === null ? /verified\n$/ : expected);
+    }
   }));
 
 test("a failed restore keeps existing files, and the mark of an interrupted restore", async () => {
