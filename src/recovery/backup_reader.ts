@@ -12,7 +12,7 @@ import {
   type MissingSpace,
   type SavedSnapshot,
 } from "../storage/mod.ts";
-import { type BackupSource, withPlainFile } from "./plain_file.ts";
+import { archiveFormatOf, archiveHint, type BackupSource, withPlainFile } from "./plain_file.ts";
 import { spaceFileIn, spaceFileName } from "./backup_location.ts";
 import type { GroupId } from "../raft/mod.ts";
 import { defaultSpace } from "../wire/mod.ts";
@@ -62,6 +62,8 @@ export function withBackup<T>(source: BackupSource, work: BackupReaders<T>): Pro
       return work.proa(backup, backup.verify());
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
+      if (archiveFormatOf(bytes) === "tar")
+        throw new ProaError("DATA_CORRUPT", `Cannot use ${file}: it is a tar archive`, { hint: archiveHint });
       throw new ProaError("DATA_CORRUPT", `Cannot use ${file}: ${error.message}`, {
         hint: wrongFormatIn(error) !== null ? otherFileHint : corruptHint,
         cause: error,

@@ -51,6 +51,8 @@ export async function withPlainFile<T>(source: BackupSource, work: (file: Random
       const [format, formatError] = [binaryFormatOf(head), unsupportedFormatReason(head)];
       if (Buffer.from(head).includes("BEGIN AGE ENCRYPTED FILE"))
         throw new ProaError("USAGE", `Cannot use ${name}: it is encrypted as ASCII armor: decrypt it with age -d`);
+      if (archiveFormatOf(file) === "zip")
+        throw new ProaError("USAGE", `Cannot use ${name}: it is a zip archive`, { hint: archiveHint });
       if (formatError === null || format === "bbolt") return work(file);
       if (format === null || layers === layersMax) throw new ProaError("USAGE", `Cannot use ${name}: ${formatError}`);
       const packed = Readable.from(chunksOfFile(file), { objectMode: false });
@@ -65,6 +67,15 @@ export async function withPlainFile<T>(source: BackupSource, work: (file: Random
   } finally {
     file.close();
   }
+}
+
+export const archiveHint = "extract the backup from the archive, and specify the extracted file or directory";
+
+/** The mark of tar is not at the start, so a backup may have the same bytes. Trust it only for a file that is no backup. */
+export function archiveFormatOf(file: RandomAccessFile): "tar" | "zip" | null {
+  const head = Buffer.from(file.read({ position: 0, length: Math.min(512, file.size) })).toString("latin1");
+  if (head.startsWith("PK\x03\x04")) return "zip";
+  return ["ustar\0", "ustar  \0"].some((mark) => head.startsWith(mark, 257)) ? "tar" : null;
 }
 
 function chunksOfPipe({ path, name, pauseMs }: BackupSource): Chunks {

@@ -167,3 +167,12 @@ test("save writes to pipes and devices without replacing them, and fails on a fu
       expect(readdirSync(directory).sort()).toEqual(["descriptor", "link", "linked", "pipe", "piped", "stdout"]);
     }),
   ));
+
+test("an archive is named as such, and not as a corrupt backup or a workbook", () =>
+  inTempDirectory(async (cwd) => {
+    writeFileSync(join(cwd, "backup"), savedBytes());
+    writeFileSync(join(cwd, "backup.zip"), "PK\x03\x04");
+    await run("tar", ["czf", "backup.tar.gz", "backup"], { cwd });
+    for (const [file, format] of Object.entries({ "backup.zip": "zip", "backup.tar.gz": "tar" }))
+      expect((await proa(["backup", "info", file], { cwd })).stderr).toContain(`a ${format} archive\nhint: extract`);
+  }));
