@@ -176,3 +176,13 @@ test("an archive is named as such, and not as a corrupt backup or a workbook", (
     for (const [file, format] of Object.entries({ "backup.zip": "zip", "backup.tar.gz": "tar" }))
       expect((await proa(["backup", "info", file], { cwd })).stderr).toContain(`a ${format} archive\nhint: extract`);
   }));
+
+test("save does not take an S3 address for a path", () =>
+  inTempDirectory(async (cwd) => {
+    for (const flags of [[], ["--all"]]) {
+      const { status, stderr } = await proa(["backup", "save", "s3://bucket/a", "-e", "127.0.0.1:1", ...flags], {
+        cwd,
+      });
+      expect([status, stderr, readdirSync(cwd)]).toEqual([2, expect.stringContaining("an S3 address"), []]);
+    }
+  }));

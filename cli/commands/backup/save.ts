@@ -20,6 +20,7 @@ import {
   type SavedSpace,
 } from "../../../src/recovery/backup.ts";
 import { spaceFileName } from "../../../src/recovery/backup_location.ts";
+import { isS3Address } from "../../../src/service/backup/s3_address.ts";
 import { parseRecipients } from "../../../src/service/backup/encryption.ts";
 import { recordedLineage } from "../../../src/service/cluster/lineage.ts";
 import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
@@ -30,6 +31,10 @@ export async function saveSnapshot(
 ): Promise<void> {
   const data = flags.config === undefined ? flags.data : (await nodeDirectoryOf(flags, context.env)).data;
   const { space } = context.globals;
+  if (isS3Address(file)) {
+    const hint = "schedule backups to S3 with the setting backup_to, or pipe proa backup save - to an S3 client";
+    throw usageError("backup save", "the command cannot write to an S3 address", hint);
+  }
   if (all && context.explicitSpace !== undefined)
     throw usageError("backup save", "--all and --space are mutually exclusive");
   if (data !== undefined && consistency === "stale") {
