@@ -1,6 +1,6 @@
 /** Saves backups: writes every available space, and reports the unavailable spaces. */
-import { mkdirSync, existsSync, realpathSync, renameSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { mkdirSync, existsSync, readdirSync, realpathSync, renameSync, statSync } from "node:fs";
+import { join, parse, resolve } from "node:path";
 import { assert } from "../lib/assert.ts";
 import { ProaError, CorruptError } from "../lib/errors.ts";
 import {
@@ -17,6 +17,8 @@ import {
   tailBytes,
 } from "../storage/mod.ts";
 import { AtomicFile } from "../lib/atomic_file.ts";
+import { isSpaceName } from "../lib/space_name.ts";
+import { orNull } from "../lib/system_errors.ts";
 import { spaceFileName } from "./backup_location.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { binaryFormatOf } from "../lib/text_encoding.ts";
@@ -65,6 +67,9 @@ export interface SaveOptions {
 
   readonly note: (text: string) => void;
 }
+
+/** Stands for all other spaces among the missing spaces, if the source cannot list them. */
+const unlistedSpaces = "*";
 
 /** Replaces `file` only once the whole backup is on disk. */
 export async function saveToFile(
@@ -129,9 +134,45 @@ export async function saveToDirectory(
   });
   assert(complete.length === outcome.saved.length, "the saved spaces and their files differ in number");
   AtomicFile.commitAll(complete);
+  const earlier = earlierSpaceFiles(directory, outcome);
+  const missing = outcome.missing.flatMap(({ space }) => (space === unlistedSpaces ? [...earlier.keys()] : space));
   // A restore would mistake a file from an earlier run for part of this backup.
-  const outdated = outcome.missing.map(({ space }) => fileOf(space)).filter((file) => existsSync(file));
-  return { ...outcome, previous: outdated.map(renameToOld) };
+  const outdated = missing.map(fileOf).filter((file) => existsSync(file));
+  const previous = outdated.map(renameToOld);
+  for (const [space, form] of earlier) {
+    if (form === "plain" && !missing.includes(space) && source.recipients().length > 0)
+      note(`proa: warning: ${fileOf(space)} is left from an earlier backup, and is not encrypted`);
+  }
+  return { ...outcome, previous };
+}
+
+/** The spaces that this backup has not saved, but whose files an earlier backup has left in `directory`. */
+function earlierSpaceFiles(directory: string, { saved }: SavedBackup): ReadonlyMap<string, "plain" | "encrypted"> {
+  const current = new Set(saved.map(({ space }) => space));
+  const earlier = new Map<string, "plain" | "encrypted">();
+  for (const name of orNull(() => readdirSync(directory)) ?? []) {
+    const space = parse(name).name;
+    if (name !== spaceFileName(space) || !isSpaceName(space) || current.has(space)) continue;
+    const form = orNull(() => formOfSpaceFile(join(directory, name), space));
+    if (form !== null) earlier.set(space, form);
+  }
+  return earlier;
+}
+
+/** Null for another file of the user, such as a backup of the whole cluster. An encrypted file does not show its space. */
+function formOfSpaceFile(path: string, space: string): "plain" | "encrypted" | null {
+  if (!statSync(path).isFile()) return null;
+  const bytes = openRandomAccessFile(path);
+  try {
+    const head = bytes.read({ position: 0, length: Math.min(bytes.size, headBytesMax) });
+    if (binaryFormatOf(head) === "age") return "encrypted";
+    return (metadataIn(head).space ?? space) === space ? "plain" : null;
+  } catch (error) {
+    if (error instanceof CorruptError) return null;
+    throw error;
+  } finally {
+    bytes.close();
+  }
 }
 
 /** Saves `default`, without which nothing can be restored, and then each other space that is available. */
@@ -152,7 +193,7 @@ async function saveSpaces(
     return [];
   };
   if (outcome.saved[0].snapshot.facts.otherSpaces === 0) return outcome;
-  for (const space of await source.otherSpaces().catch((error: unknown) => skip("*", error))) {
+  for (const space of await source.otherSpaces().catch((error: unknown) => skip(unlistedSpaces, error))) {
     try {
       outcome.saved.push(await save(space));
     } catch (error) {

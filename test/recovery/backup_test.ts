@@ -1,8 +1,8 @@
 /** A backup that replaces an earlier backup, for every combination of failed spaces. */
 import { expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CorruptError } from "../../src/lib/errors.ts";
+import { CorruptError, ProaError } from "../../src/lib/errors.ts";
 import { saveToDirectory, saveToFile } from "../../src/recovery/backup.ts";
 import { BackupFile, fileOfBytes } from "../../src/storage/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -50,6 +50,26 @@ for (const [target, save] of Object.entries({ file: toFile, directory: toDirecto
       }
     }));
 }
+
+test("an encrypted backup to a directory names the unencrypted file of a removed space", () =>
+  inTempDirectory(async (directory) => {
+    await toDirectory(directory, sourceOf({ a: "saved", removed: "saved" }));
+    await toFile(directory, sourceOf({}));
+    renameSync(join(directory, "backup"), join(directory, "whole.snapshot"));
+    const notes: string[] = [];
+    const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
+    const source = { ...sourceOf({ a: "saved" }), recipients: () => [recipient] };
+    await saveToDirectory(directory, source, (text) => notes.push(text));
+    expect(notes).toEqual([expect.stringMatching(/removed\.snapshot is left .* not encrypted$/)]);
+  }));
+
+test("a backup to a directory sets the earlier files aside if it cannot list the spaces", () =>
+  inTempDirectory(async (directory) => {
+    await toDirectory(directory, sourceOf({ a: "saved" }));
+    const otherSpaces = () => Promise.reject(new ProaError("NO_LEADER", "Cannot list spaces"));
+    await toDirectory(directory, { ...sourceOf({ a: "saved" }, 2), otherSpaces });
+    expect([false, true].map((isOld) => spacesIn(directory, { isOld }))).toEqual([["default 2"], ["a 1"]]);
+  }));
 
 test("a partial backup keeps each encrypted file that it replaces", () =>
   inTempDirectory(async (directory) => {
