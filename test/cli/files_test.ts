@@ -137,6 +137,16 @@ test("a backup of all spaces overrides the space of a context or a variable, but
     expect(readdirSync(join(HOME, "saved")).sort()).toEqual(["default.snapshot", "s.snapshot"]);
   }));
 
+test("a backup states its total if most data is outside the space default", () =>
+  withHomeAndNode(async (HOME, endpoint) => {
+    const command = commandsWith({ cwd: HOME, env: { HOME, PROA_ENDPOINTS: endpoint } });
+    await command("proa space create s");
+    await command("proa put --space s k -", "x".repeat(5000));
+    expect(await command("proa backup save file")).toMatch(
+      /^the backup holds 2 spaces with 1 keys and \d{4} bytes in total\nsaved revision 1, 0 keys, \d{3} bytes to file\n/,
+    );
+  }));
+
 test("a backup to a directory replaces no file if that of one space cannot be written", () =>
   withHomeAndNode(async (HOME, endpoint) => {
     await commandsIn(HOME, { PROA_ENDPOINTS: endpoint })("space create s", "backup save --all saved");

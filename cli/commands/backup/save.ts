@@ -123,12 +123,21 @@ async function saveOne(
       (path) => `kept the previous file as ${path}: it may have a space that is missing from the new file`,
     ),
   ].join("\n");
+  noteTotal(saved, output);
   if (space !== null)
     output.note(`only the space ${space} is saved; with no space selected, the file holds the whole cluster`);
   const spaces = saved.map((entry) => ({ space: entry.space, ...fieldsOf(entry) }));
   if (isStdout) output.note(text);
   else output.confirmation({ file, ...fieldsOf(main), spaces, missing, user_count: users, previous }, text);
   return backup;
+}
+
+/** The line with the name of the file counts only `default`, which misleads if most data is in other spaces. */
+function noteTotal(saved: SavedBackup["saved"], output: Context["output"]): void {
+  const keys = saved.reduce((sum, { snapshot }) => sum + snapshot.facts.keys, 0);
+  const bytes = saved.reduce((sum, { snapshot }) => sum + snapshot.bytes, 0);
+  if (bytes > 2 * saved[0].snapshot.bytes)
+    output.note(`the backup holds ${saved.length} spaces with ${keys} keys and ${bytes} bytes in total`);
 }
 
 async function saveAll(
