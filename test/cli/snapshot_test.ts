@@ -186,3 +186,13 @@ test("save does not take an S3 address for a path", () =>
       expect([status, stderr, readdirSync(cwd)]).toEqual([2, expect.stringContaining("an S3 address"), []]);
     }
   }));
+
+test("restore warns of flags that name a cluster, but not of variables", () =>
+  inTempDirectory(async (HOME) => {
+    const options = { cwd: HOME, env: { HOME, PROA_ENDPOINTS: "127.0.0.1:1" } };
+    await proa(["context", "add", "prod"], options);
+    for (const flags of [[], ["--endpoints", "127.0.0.1:2"], ["--context", "prod"]]) {
+      const { stderr } = await proa(["backup", "restore", "missing", "--data", "data", ...flags], options);
+      expect(stderr.match(/--\w+(?= is ignored)/g) ?? []).toEqual(flags.slice(0, 1));
+    }
+  }));

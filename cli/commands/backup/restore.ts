@@ -1,17 +1,18 @@
 /** `proa backup restore`: creates the data directory of one node of a new cluster from a backup. */
 import { resolve } from "node:path";
+import { connectionFlags } from "../../client/connection_options.ts";
 import { configFileOf, configFlagOf } from "../../config/config_file.ts";
 import type { NodeValues } from "../../../src/server/node_settings.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { resolveNode, sourcedSettings } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
-import { err, stdoutIsTerminal } from "../../output/output.ts";
+import { err, stdoutIsTerminal, warn } from "../../output/output.ts";
 import { carriedOverFields, noteCarriedOver } from "./carried_over.ts";
 import { backupAccessOf } from "./scheduled.ts";
 import { withEtcdutlFlags } from "../etcd/restore_flags.ts";
 import type { RequestOf } from "../index.ts";
 import type { Store } from "../../../src/store/mod.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
 import { newMembership, type Membership } from "../../../src/raft/mod.ts";
 import { authorityIn } from "../../../src/service/join/join_records.ts";
@@ -31,6 +32,7 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
   const values = resolveNode(sources);
   const { id } = values;
   const directory = resolve(values.data);
+  warnOfConnectionFlags(context);
   const request = {
     ...flags,
     ...backupAccessOf(context, flags.identity),
@@ -101,6 +103,14 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
   // A reader needs the next step first, but scripts may take it from the last line.
   const reports = [reportNextStep, reportResult, reportCaveats];
   for (const report of stdoutIsTerminal() ? reports : reports.toReversed()) report();
+}
+
+/** A user may expect the restore to go into the cluster that these flags name. */
+function warnOfConnectionFlags(context: Context): void {
+  for (const [name] of unlessFailed(() => connectionFlags(context)) ?? []) {
+    if (name === "--endpoints" || name === "--context")
+      warn(`${name} is ignored: a restore creates a data directory on this host, and changes no running cluster`);
+  }
 }
 
 function noteNextStep(
