@@ -128,6 +128,14 @@ test("a backup directory accepts a later file of a space, but no file of another
     }
   }));
 
+test("a restore says that the revision which it prints includes --bump-revision", () =>
+  inTempDirectory(async (cwd) => {
+    writeFileSync(join(cwd, "backup"), team.bytes);
+    const output = await commandsWith({ cwd })("proa backup restore backup --data data --bump-revision 100");
+    expect(output).toContain(`the backup has revision ${team.revision}; revision ${team.revision + 100} includes`);
+    expect(output).toContain(`restored revision ${team.revision + 100},`);
+  }));
+
 test("a failed restore keeps existing files, and the mark of an interrupted restore", async () => {
   for (const names of [[], ["raft.db"], ["restore.incomplete"]]) {
     await inTempDirectory(async (directory) => {

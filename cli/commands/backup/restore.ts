@@ -96,6 +96,8 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
       output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
     if (!isReplica && revisionBump === 0)
       output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision ${defaultRevisionBump} prevents that`);
+    if ((flags.bumpRevision ?? 0) > 0)
+      output.note(`the backup has revision ${revision - revisionBump}; revision ${revision} includes --bump-revision`);
     for (const note of notes) output.note(note);
     noteCarriedOver(store, clusterId, output);
     if (!isReplica) notePlainHttp(store, { ...values, isEtcdMember }, output);
