@@ -57,6 +57,14 @@ test("a warning about a healthy cluster needs attention, and leaves the verdict"
   );
 });
 
+test("the fix for paused backups sets a new address", () => {
+  const examination = examinationOf(surveyOf(sample(states["all nodes replicate"][1]).nodes), pausedBackups);
+  expect(diagnose(examination).find(({ check }) => check === "backups")).toMatchObject({
+    message: expect.stringContaining("/mnt/backups"),
+    command: { command: ["proa", "cluster", "set", "backup_to=NEW_ADDRESS"] },
+  });
+});
+
 test("a degraded node that no check names is advice, so the exit code stays 0", () => {
   const findingsOf = (state: keyof typeof states) => diagnose(examinationOf(surveyOf(sample(states[state][1]).nodes)));
   expect(findingsOf("a node is joining")).toMatchObject([

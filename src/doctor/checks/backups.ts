@@ -21,8 +21,9 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
   if (state === "overdue") add(`the scheduled backup is overdue: ${age}`);
   if (state === "paused")
     add(
-      "scheduled backups are paused, because this cluster was restored or recovered; prefer a new address to the old one",
-      setAgain,
+      "scheduled backups are paused, because this cluster was restored or recovered; set a new address, " +
+        `because a restore could not choose between the backups of both clusters at ${to ?? ""}`,
+      proa`cluster set backup_to=NEW_ADDRESS`,
     );
   else if (warning !== null) add(`${warning}; if the directory is right, set it again`, setAgain);
   if (backup.unpruned !== undefined) add(backup.unpruned, proa`backup ls`);
