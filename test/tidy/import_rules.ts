@@ -258,7 +258,7 @@ function problemOfTest(from: string, item: Import): string | null {
   if (specifier === "(computed)" && loaders.test(from)) return null;
   if (specifier === "bun:jsc" && from === "test/service/waiting_work_test.ts") return null;
   if (specifier === "fast-check") return null;
-  if (specifier === "zod" && from.startsWith("test/runtime/client/")) return null;
+  if (specifier === "zod" && /^test\/(runtime\/)?client\//.test(from)) return null;
   if (specifier === "yaml" && from === "test/long/hosts_test.ts") return null;
   if (specifier === "typescript" && /^test\/(tidy|limits\/|long\/api_changes\.ts)/.test(from)) return null;
   if (specifier === "esbuild" && /^test\/long\/(bundlers|package_contents)\.ts$/.test(from)) return null;

@@ -1,30 +1,11 @@
 /** `view.object`: the applied object comes back with the types of its schema, and errors name keys but no values. */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
 import { z } from "zod";
 import { readToml } from "../../../cli/import/toml_pairs.ts";
-import { readYaml } from "../../../cli/import/yaml_pairs.ts";
-import { type Client, type Schema, ValidationError } from "../../../src/connect.ts";
+import { type Schema, ValidationError } from "../../../src/connect.ts";
 import { keyText } from "../../../src/wire/mod.ts";
-import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { rejection } from "../../helpers/errors.ts";
-import { configurations, configurationsWithSlashes, type Shape } from "./generated_objects.ts";
-
-const withClient = (body: (client: Client) => Promise<void>) =>
-  inVirtualTime({ nodes: 1 }, ({ client }) => body(client));
-
-/** Stores the keys that `kv apply` makes of a file. */
-async function applyFile(client: Client, text: string, read = (yaml: string) => readYaml(yaml, false)): Promise<void> {
-  const values = new Map(read(text).pairs.map(({ command }) => [Buffer.from(command.key).toString(), command.value]));
-  await client.apply("app/", values, { allowEmpty: true });
-}
-
-const get = (client: Client, schema: Schema) => client.prefix("app/").object(schema).get();
-
-/** The schema of a library that has no Standard JSON Schema, such as Valibot. */
-function undeclared(schema: Schema): Schema {
-  return { "~standard": { validate: schema["~standard"].validate } };
-}
+import { applyFile, get, undeclared, withClient } from "./typed_reads.ts";
 
 /** The schema of a library that is asynchronous, stops at the first issue, and reports only its message and wrapped path. */
 function minimal(schema: Schema): Schema {
@@ -37,65 +18,6 @@ function minimal(schema: Schema): Schema {
 }
 
 const formsOf = (schema: Schema): readonly Schema[] => [schema, undeclared(schema), minimal(schema)];
-
-function zodOf(shape: Shape): z.ZodType {
-  switch (shape.kind) {
-    case "string":
-    case "number":
-    case "boolean":
-      return z[shape.kind]();
-    case "literal":
-      return z.literal(shape.value);
-    case "list":
-      return z.array(zodOf(shape.of));
-    case "record":
-      return z.record(z.string(), zodOf(shape.of));
-    case "optional":
-    case "nullable":
-      return zodOf(shape.of)[shape.kind]();
-    case "default":
-      return zodOf(shape.of).default(shape.fallback);
-    case "fallback":
-      return zodOf(shape.of).catch(shape.fallback);
-    case "object": {
-      const members = Object.fromEntries(Object.entries(shape.members).map(([name, one]) => [name, zodOf(one)]));
-      return shape.isStrict ? z.strictObject(members) : z.object(members);
-    }
-    case "union":
-      return shape.isDiscriminated
-        ? z.discriminatedUnion("tag", shape.branches.map(zodOf))
-        : z.union(shape.branches.map(zodOf));
-  }
-}
-
-/** Words and digits have no quotes, as people write them. */
-function yamlOf(value: unknown, indent = "\n"): string {
-  if (typeof value === "string" && /^(?!null$)[\w.]+$/.test(value)) return value;
-  const members = typeof value === "object" && !Array.isArray(value) ? Object.entries(value ?? {}) : [];
-  if (members.length === 0) return JSON.stringify(value);
-  return members.map(([name, member]) => `${indent}${name}: ${yamlOf(member, `${indent}  `)}`).join("");
-}
-
-test("the typed read returns a generated object that was applied, directly or as YAML", () =>
-  withClient(async (client) => {
-    const property = fc.asyncProperty(configurations, fc.boolean(), async ({ shape, value }, isYaml) => {
-      await (isYaml ? applyFile(client, yamlOf(value)) : client.apply("app/", value, { allowEmpty: true }));
-      const schema = zodOf(shape);
-      expect(await get(client, schema)).toEqual(value);
-      expect(await get(client, undeclared(schema))).toEqual(value);
-    });
-    await fc.assert(property, { seed: 1, numRuns: 200, unbiased: true });
-  }));
-
-test("the typed read returns generated records whose names have slashes, and ignores unknown members", () =>
-  withClient(async (client) => {
-    const property = fc.asyncProperty(configurationsWithSlashes, async ({ shape, value }) => {
-      await client.apply("app/", value);
-      const schema = zodOf(shape);
-      for (const form of [schema, undeclared(schema)]) expect(await get(client, form)).toEqual(schema.parse(value));
-    });
-    await fc.assert(property, { seed: 1, numRuns: 100, unbiased: true });
-  }));
 
 const text = z.string();
 const number = z.number();
