@@ -62,8 +62,8 @@ export const serverConsumer: Consumer = {
   assert.match(await (await fetch("http://" + node.service, { headers: { accept: "text/html" } })).text(), /<!doctype html>/i);
   await client.admin.changeSettings({ backup_recipients: given.recipient, backup_to: given.bucket });
   let backups;
-  do backups = await client.admin.backupStatus();
-  while (backups.state === "pending");
+  while ((backups = await client.admin.backupStatus()).state === "pending")
+    await new Promise((resolve) => setTimeout(resolve, 100));
   assert.equal(backups.state, "ok", JSON.stringify(backups));
   await client.admin.addUser({ name: "root", password: "correct horse", roles: ["root"] });
   const hashedPassword = btoa("$2b$04$EBrTM/9lL8Os5Dx2NChMq.VNNHURlk.1mmkpUuePQDq..DSfsqv7.");
