@@ -15,18 +15,29 @@ const inherited = /^(PATH|TMPDIR|DENO_DIR|XDG_CACHE_HOME|PROA_E2E_\w+)$/;
  * This saves about a fifth of the CPU time.
  */
 const seldomCompiled = {
-  BUN_JSC_thresholdForJITAfterWarmUp: "2000",
+  BUN_JSC_thresholdForJITAfterWarmUp: "5000",
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "1000",
   BUN_JSC_thresholdForOptimizeSoon: "1000",
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   BUN_JSC_numberOfGCMarkers: "1",
 };
+/**
+ * The other cores are busy too, so background threads only add work. The release check keeps these threads, as users do.
+ */
+const singleThreaded = {
+  BUN_JSC_useConcurrentGC: "0",
+  BUN_JSC_useConcurrentJIT: "0",
+  BUN_JSC_useWarmUpMarkedBlocks: "0",
+};
+/** The compilers, etcd and other programs in Go then spend less time on garbage collection. */
+const goSettings = { GOGC: "400" };
 /** Benchmarks use these helpers without the test runner, and must measure the settings that users get. */
 const isInTestRunner = process.env["NODE_ENV"] === "test";
 
 export const fixedEnvironment = {
-  ...(isInTestRunner && seldomCompiled),
+  ...(isInTestRunner && { ...seldomCompiled, ...goSettings }),
+  ...(isInTestRunner && process.env["ALL_SETUPS"] !== "1" && singleThreaded),
   TEST_PROA_WARM_UP: "off",
   HOME: join(tmpdir(), `proa-test-home-${crypto.randomUUID()}`), // no contexts, no demo and no credentials
   XDG_CACHE_HOME: join(homedir(), ".cache"),
