@@ -287,7 +287,7 @@ export class Admin {
     write: (bytes: Uint8Array) => unknown,
     options: CallOptions = {},
   ): Promise<{ readonly missing: readonly string[] }> {
-    this.checkOptions("plainRead", options, "admin");
+    this.checkOptions("saveBackup", options);
     const { downloadBackup } = await loadBackupDownload();
     const missing = await this.send(options, (limits) =>
       downloadBackup(

@@ -21,7 +21,7 @@ const harmless = {
   ...{ keysOnly: true, times: true, values: true, initial: true, previous: true, progress: true, shared: true },
   ...{ id: 77, name: "x", holders: 2, value: "x", command: "x", message: "x", atomic: true, asDeployment: true },
   ...{ onConnectionChange: ignore, onLevelRaised: ignore, onRenewed: ignore, onWaiting: ignore },
-  ...{ onChange: ignore, onInvalid: ignore, onUndoFailed: ignore },
+  ...{ onChange: ignore, onInvalid: ignore, onUndoFailed: ignore, recipients: ["x"], recipient: "x" },
 };
 const scope = {
   revision: 2,
@@ -333,6 +333,7 @@ test("a field that may be the program's own, or meant for another call, is ignor
       await client.put("b", "1", { revision: 2 });
       await client.deleteRange({ prefix: "b" }, { limit: 1 });
       await client.txn({}, { ttlMs: 5000 });
+      await client.admin.saveBackup(ignore, { recipients: ["age1"] });
     } finally {
       console.warn = warn;
     }
@@ -344,6 +345,7 @@ test("a field that may be the program's own, or meant for another call, is ignor
       "revision",
       "limit",
       "ttlMs",
+      "recipients",
     ]);
     const revision = await client.revision();
     expect((await client.admin.compact(revision, { revision })).compacted_revision).toBe(revision);
