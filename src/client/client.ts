@@ -415,9 +415,10 @@ export class Client {
     job: OncePerJob<T>,
     options: OncePerOptions = {},
   ): Promise<OncePerResult<T>> {
-    const { platform, timeoutMs, closing } = this.sessions;
+    const { sessions } = this;
+    const { platform, timeoutMs, closing } = sessions;
     const overHttp = this.overHttp.bind(this);
-    return runOncePer({ name, periodMs, options, client: this, platform, timeoutMs, closing, overHttp }, job);
+    return runOncePer({ name, periodMs, options, client: this, sessions, platform, timeoutMs, closing, overHttp }, job);
   }
 
   /** Lists the locks, semaphores and elections that are held, with their holders and waiters, sorted by name. */

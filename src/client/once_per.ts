@@ -18,7 +18,7 @@ import { HistoryPin } from "./history_pin.ts";
 import type { KeyStore } from "./keys/key_store.ts";
 import type { HistoryPage } from "./keys/operations.ts";
 import type { Txn, TxnOutcome } from "./keys/txn.ts";
-import { type Lock, lockKeyPrefix, type LockOptions } from "./leases/lock.ts";
+import { acquireLock, type Lock, lockKeyPrefix, type LockOptions, tryLock } from "./leases/lock.ts";
 import type { LeaseSessions } from "./leases/session.ts";
 import { invalidCall, NotAppliedError } from "./outcomes.ts";
 import {
@@ -62,9 +62,9 @@ interface Call extends Pick<LeaseSessions, "platform" | "closing" | "timeoutMs">
   readonly client: KeyStore & {
     txn(txn: Txn, options: CallOptions): Promise<TxnOutcome>;
     history(key: string, options: HistoryOptions): Promise<HistoryPage>;
-    lock(name: string, options: LockOptions): Promise<Lock>;
-    tryLock(name: string, options: LockOptions): Promise<Lock | null>;
   };
+  /** For the lock. The client's own methods would check the options a second time, under another name. */
+  readonly sessions: LeaseSessions;
   readonly overHttp: <T>(options: CallOptions, read: (http: HttpClient) => Promise<T>) => Promise<T>;
 }
 
@@ -176,8 +176,8 @@ function earlyByMs({ periodMs, platform, options }: Call, nowMs: number): number
 }
 
 /** Acquires the lock, but leaves its queue as soon as another caller claims the period. */
-async function lockUnless({ client, name, options }: Call, isClaimed: (record: PeriodRecord) => boolean) {
-  if (options.wait === false) return (await client.tryLock(name, options)) ?? "held";
+async function lockUnless({ client, sessions, name, options }: Call, isClaimed: (record: PeriodRecord) => boolean) {
+  if (options.wait === false) return (await tryLock(name, options, sessions)) ?? "held";
   const waiting = new AbortController();
   const { signal } = anySignal(waiting.signal, options.signal);
   const watchRecord = async (): Promise<void> => {
@@ -186,7 +186,7 @@ async function lockUnless({ client, name, options }: Call, isClaimed: (record: P
   };
   watchRecord().catch(() => undefined); // the record is read again under the lock
   try {
-    return await client.lock(name, { ...options, signal });
+    return await acquireLock(name, { ...options, signal }, sessions);
   } catch (error) {
     if (waiting.signal.aborted) return "claimed";
     throw error;

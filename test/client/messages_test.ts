@@ -100,9 +100,11 @@ test("a call rejects an invalid message, and warns if it cannot record one", () 
     expect((await rejection(client.delete("k", { message: "é".repeat(257) }))).code).toBe("TOO_LARGE");
     await client.put("k", "1", { message: { id: 7 } });
     await client.incr("k", 1, { message: "counted" });
+    expect(await messagesOf(client)).toEqual([undefined, undefined]);
+    await client.oncePer("job", 86_400_000, () => undefined, { message: "ran", wait: false });
     expect(warnings).toEqual([
       "proa: the field message is ignored, because it is not a string",
       "proa: incr ignores the option message",
+      "proa: oncePer ignores the option message",
     ]);
-    expect(await messagesOf(client)).toEqual([undefined, undefined]);
   }));
