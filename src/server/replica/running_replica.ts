@@ -107,7 +107,7 @@ export class RunningReplica implements Replica {
     file: string,
     options: ReadOptions = {},
   ): Promise<{ readonly sequence: number; readonly bytes: number }> {
-    checkOptionNames(options, ["consistency", "timeoutMs"]);
+    checkWriteOptions(options, ["consistency", "timeoutMs"]);
     if (typeof file !== "string" || file === "") throw new ProaError("USAGE", "backup needs the path of a file");
     return this.state.saveBackup(file, options);
   }

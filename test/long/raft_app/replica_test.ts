@@ -109,6 +109,7 @@ test("misspelled options of a request are rejected, and other fields are ignored
       (options) => replica.propose("a", options),
       (options) => replica.addLearner("9,127.0.0.1:9", options),
       (options) => replica.promote(9, options),
+      (options) => replica.backup("/missing/file", options),
       (options) => replica.remove(replica.id, options),
       (options) => replica.transferLeadership(undefined, options),
       (options) => restoreReplica({ file: "file", id: 1, servers: "1,127.0.0.1:9", data: "data", ...options }),
