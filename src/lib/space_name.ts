@@ -1,5 +1,5 @@
 /** Valid space names. They appear in paths, variables, labels and file names, and must never need quoting. */
-import { secretsIn } from "./secrets.ts";
+import { secretsInRejected } from "./secrets.ts";
 
 export const spaceNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
@@ -14,6 +14,6 @@ export function spaceNameError(name: string): string {
     .replaceAll(/[^a-z0-9]+/g, "-")
     .replaceAll(/^-+|-+$/g, "")
     .slice(0, 63);
-  const example = similar === "" || secretsIn(name).length > 0 ? "team-a" : similar;
+  const example = similar === "" || secretsInRejected(name).length > 0 ? "team-a" : similar;
   return `a name has 1 to 63 letters from a to z, digits and hyphens, and no hyphen first, such as ${example}`;
 }
