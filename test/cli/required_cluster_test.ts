@@ -133,6 +133,13 @@ test("with --cluster-id, a job uses the cluster of its command, whatever the she
     ),
   ));
 
+test("with --cluster-id, an editor gets the connection of its command", () =>
+  withSingleNode(async ({ endpoint, client }) => {
+    const proa = commandsWith({ env: { EDITOR: 'printf %s "$PROA_ENDPOINTS" >', PROA_TIMEOUT: "30s" } });
+    await proa(`proa kv edit k -e ${endpoint} --cluster-id 012345-678da0`);
+    expect((await client.get("k"))?.text).toBe(endpoint);
+  }));
+
 test("a shell passes --cluster-id on to the lines that connect", () =>
   withSingleNode((own) =>
     withSingleNode({ directoryNumber: 2 }, async (other) => {
