@@ -99,6 +99,17 @@ test("an empty, unreadable or invalid layer fails the apply, and the error names
     expect(await apply("defaults.yaml nulls.yaml --allow-empty-input")).toBe("no changes rev=1\n");
   }));
 
+test("an input that is rejected alone is rejected as the first or last layer too", () =>
+  withFiles(async ({ apply }) => {
+    for (const [input, reason] of [
+      ['{"kvs":[{"key":"YQ==","create_revision":2,"value":"MQ=="}],"more":true,"count":500}', "the complete input"],
+      ['{"key":"a","value":"1","ttl":"5s"}', "has a ttl"],
+      ['{"key":"a","value":"\\udce9"}', "unpaired surrogate"],
+    ])
+      for (const words of ["-", "defaults.yaml -", "- defaults.yaml"])
+        expect([words, await apply(words, input)]).toEqual([words, expect.stringMatching(`${reason}[^]*exit 2$`)]);
+  }));
+
 test("a format option applies to the layers that can use it, and is rejected if none can", () =>
   withFiles(async ({ merge }) => {
     const merged = 'db/host=db1 db/password=s3cret hosts=["c"]';

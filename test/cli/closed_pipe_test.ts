@@ -35,7 +35,8 @@ test("a closed pipe changes no verdict, and ends a listing or a watch with 0", (
 
 test("a batch runs all its lines although the reader has closed the pipe", () =>
   withSingleNode(async ({ client, endpoint }) => {
-    const lines = "printf 'put a 1\\nget missing\\nput b 2\\n'";
+    // The reads between the writes fill several buffers of the pipe.
+    const lines = `{ echo put a 1; for n in {1..300}; do echo get ${"m".repeat(1000)}; done; echo put b 2; }`;
     expect(await statusOf(`${lines} | proa kv batch >&3`, endpoint)).toBe(5);
     expect((await client.get("b"))?.text).toBe("2");
   }));

@@ -72,6 +72,25 @@ describe("a cluster with users", () => {
       for (const name of ["host", "start", "work", "sync_ms"]) expect(all).toContain(name);
     }));
 
+  test("rejects a name that the log would store as another name, in every field", () =>
+    withSingleNode(async (single) => {
+      await enableUsers(single);
+      const ask = (call: string, body?: unknown) => send(single.url, call, { headers: basic("root"), body });
+      const rules = () => Promise.all(["users", "roles"].map(async (path) => (await ask(`GET /v1/${path}`)).answer));
+      const before = await rules();
+      for (const name of ["\ufeffroot", "root\ud800"]) {
+        for (const [call, body] of [
+          ["POST /v1/users", { name, password: "secret" }],
+          ["POST /v1/users", { name: "new", password: "secret", roles: [name] }],
+          ["PATCH /v1/users/nobody", { grant: [name] }],
+          ["PATCH /v1/users/nobody", { revoke: [name] }],
+          ["POST /v1/roles", { name }],
+        ] as const)
+          expect([call, body, (await ask(call, body)).status]).toEqual([call, body, 400]);
+      }
+      expect(await rules()).toEqual(before);
+    }));
+
   test("issues tokens that every node accepts until the password changes", () =>
     inVirtualTime(async ({ cluster, leader, follower }) => {
       await enableUsers(leader, ...cluster.nodes);
