@@ -46,6 +46,28 @@ export async function randomWatches(
     await Promise.all(roots.map((node) => range(node, marker))); // Every node has now applied it.
   };
   const allowed = (start: number): number => (start === compacted && !plan.startsAtCompacted ? start - 1 : start);
+  // The first watches are not drawn, so that every seed has a delete with its previous value, a denial and a compaction.
+  await put(pick(roots), "a", "0");
+  await remove(pick(roots), "a", null);
+  await put(pick(roots), "a", "0");
+  await remove(pick(roots), "a", null);
+  await compact(3);
+  for (const [at, [end, start]] of (
+    [
+      ["g", 4],
+      ["z", 4],
+      ["g", 2],
+    ] as const
+  ).entries())
+    watcher.create({
+      watch_id: plan.rounds + 1 + at,
+      key: bytes("a"),
+      range_end: bytes(end),
+      start_revision: start,
+      prev_kv: true,
+    });
+  await watcher.receiveUpTo((await put(pick(roots), marker, "0")).revision);
+  await watcher.requestProgress();
   for (let round = 1; round <= plan.rounds; round++) {
     const reconnects = random.integer(0, 3) === 0;
     if (reconnects) watcher.disconnect();
