@@ -183,7 +183,7 @@ test("save does not take an S3 address for a path", () =>
       const { status, stderr } = await proa(["backup", "save", "s3://bucket/a", "-e", "127.0.0.1:1", ...flags], {
         cwd,
       });
-      expect([status, stderr, readdirSync(cwd)]).toEqual([2, expect.stringContaining("an S3 address"), []]);
+      expect([status, stderr, readdirSync(cwd)]).toEqual([9, expect.stringContaining("an S3 address"), []]);
     }
   }));
 

@@ -33,7 +33,9 @@ export async function saveSnapshot(
   const { space } = context.globals;
   if (isS3Address(file)) {
     const hint = "schedule backups to S3 with the setting backup_to, or pipe proa backup save - to an S3 client";
-    throw usageError("backup save", "the command cannot write to an S3 address", hint);
+    throw new ProaError("LOCAL_RESOURCE", "Cannot save a backup to an S3 address: this command writes local files", {
+      hint,
+    });
   }
   if (all && context.explicitSpace !== undefined)
     throw usageError("backup save", "--all and --space are mutually exclusive");
