@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { Client } from "../../src/client/client.ts";
 import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
+import { ProaError } from "../../src/lib/errors.ts";
 
 const [ttlMs, dayMs] = [600_000, 86_400_000];
 
@@ -140,6 +141,27 @@ test("a registration restores its key, but never over the key of another client"
     };
   return atEachResponse(...losses.map(race));
 });
+
+test("a registration recognizes its own key after an outage has swallowed a response", () =>
+  atEachResponse(async ({ client, cluster, slow, world, name, meanwhile }) => {
+    const reasons: unknown[] = [];
+    const registration = await slow.register(name, "mine", {
+      ttlMs: 5000,
+      onChange: (error) => reasons.push(error?.reason),
+    });
+    await world.sleep(50);
+    meanwhile(async () => {
+      cluster.kill(1);
+      await world.sleep(5000);
+      cluster.start(1);
+      throw new ProaError("OUTCOME_UNKNOWN", "The response was lost");
+    });
+    await client.lease.revoke((await client.get(name)).lease).catch(() => undefined);
+    await world.sleep(8000);
+    await until(() => registration.error === null);
+    expect(reasons).not.toContain("key_taken");
+    slow.delayResponse(Infinity, async () => undefined);
+  }));
 
 test("a scan returns the keys of one revision", () =>
   atEachResponse(async ({ client, slow, name, meanwhile }) => {

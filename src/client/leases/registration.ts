@@ -63,6 +63,8 @@ export class Registration {
   private readonly releasing = new AbortController();
   /** The last session that put the key. Its lease may still have the key after the session was lost. */
   private writer: LeaseSession;
+  /** The last session that tried to put the key. Its response may have been lost. */
+  private candidate: LeaseSession | null = null;
   private failure: ProaError | null = null;
 
   /** Programs call `client.register`. */
@@ -121,6 +123,7 @@ export class Registration {
 
   /** Puts the key again unless `item` is the registered state or belongs to another client. */
   private async restore(item: KeyValue | null): Promise<void> {
+    if (this.candidate !== null && item?.lease === this.candidate.lease.id) this.writer = this.candidate;
     const { session, writer } = this;
     const { key, value } = this.request;
     if (item?.lease === session.lease.id) {
@@ -134,6 +137,7 @@ export class Registration {
     // The condition lets only one of several clients that stand by take the key.
     const condition = item === null ? { ifAbsent: true as const } : { ifRevision: item.modRevision };
     const options = session.pin.add({ ...condition, lease: session.lease.id, signal: session.ended });
+    this.candidate = session;
     if ((await this.sessions.client.put(key, value, options)).ok) this.writer = session;
   }
 
