@@ -26,6 +26,7 @@ import { storeRules } from "../server/checks/store_rules.ts";
 import { resetStartupFiles } from "./startup_files.ts";
 import { repairWithoutCluster, resetLock, identityForRepair } from "./local_repair.ts";
 import { sleep } from "../lib/sleep.ts";
+import { nodesWith } from "../lib/phrases.ts";
 
 export interface RepairRequest extends DirectoryLocation, ClusterAccess {
   /** The statuses in `space` of all nodes that respond. */
@@ -177,16 +178,21 @@ async function replaceData(job: RepairJob, repair: ReplicaRepair, { level, time 
 
 /** Waits for a leader. Every other voter must respond, because any of them may hold a vote that this node forgot. */
 async function replicasOf(job: RepairJob, space: string): Promise<Replicas> {
+  let silent: readonly number[] = [];
   for (const deadline = performance.now() + job.timeoutMs; performance.now() < deadline; await sleep(100)) {
     const others = await peerReports(job, space);
     const { leader, authority: known } = assessHealth({ reports: others, silent: [] });
     if (known === null) continue;
     if (!isMember(job, known) || !hasQuorumWithoutNode(job, known, others))
       return { space, others, known, leader: null };
-    if (leader !== null && unresponsiveVoters(job, leader, others).length === 0)
-      return { space, others, known, leader };
+    silent = unresponsiveVoters(job, leader ?? known, others);
+    if (leader !== null && silent.length === 0) return { space, others, known, leader };
   }
-  throw repairError(`space ${space} has no leader, or one of its voters does not respond`, ["run ", proa`doctor`]);
+  const problem =
+    silent.length === 0
+      ? "has no leader"
+      : `needs all other voters, but ${nodesWith(silent, "does", "do")} not respond`;
+  throw repairError(`space ${space} ${problem}`, ["run ", proa`doctor`]);
 }
 
 function keepReplica({ directory, identity }: RepairJob, repair: ReplicaRepair, group: number): KeptLog | Error {
