@@ -85,7 +85,7 @@ async function runUnderLock(call: LockCall, context: Context): Promise<Ending | 
 /** Null if the job was skipped. */
 async function runOncePer(call: LockCall, periodMs: number, context: Context): Promise<Ending | null> {
   const { client, name, options, noWait } = call;
-  const onUndoFailed = ({ message }: ProaError): void => warn(`this period will not be retried: ${message}`);
+  const onUndoFailed = ({ message }: ProaError): void => warn(`this period may not be retried: ${message}`);
   const periodic = { ...options, wait: !noWait, [onQueued]: undefined, onUndoFailed }; // cron mails all output
   let failure: Ending | undefined;
   const job = async (lock: Lock, period: Date): Promise<Ending> => {
