@@ -31,8 +31,9 @@ export function clock(at: number, { millis = true } = {}): string {
   return millis ? `${time}.${String(date.getMilliseconds()).padStart(3, "0")}` : time;
 }
 
+/** Leaves the name of a setting, such as `backup_to`, as it is typed. */
 export function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  return /^[a-z]+_/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** `one` to `nine`, then digits. */
