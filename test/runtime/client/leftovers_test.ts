@@ -29,6 +29,10 @@ test("concurrent sessions, watches and calls raise no warning, and leave no list
       client.lease.keepAlive((await client.lease.grant({ ttlMs })).id, { signal }),
     );
     await until(async () => (await watchers()) === 1101); // the equal watches share one poll
+    const waiter = client.lock("l0", { ttlMs, signal });
+    await until(async () => (await watchers()) === 1102); // a waiter's poll, which quick turns may never need
+    await locks[0].release();
+    await (await waiter).release();
     await Promise.all([
       times(30, (at) => client.incr(`n${at % 3}`, 1, { signal })),
       times(30, () => client.admin.status({ signal })),
