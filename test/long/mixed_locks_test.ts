@@ -16,6 +16,7 @@ import { leftOut } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { bytes, EtcdClient, text } from "../protocols/etcd/etcd_cluster.ts";
 import { range } from "../protocols/etcd/kv_calls.ts";
+import { onQueued } from "../../src/client/leases/lock.ts";
 
 const obstacle = obstacleToReleasedBuilds();
 
@@ -33,8 +34,10 @@ async function takeTurns(endpoints: readonly string[], name: string): Promise<vo
     locks.push(client.lock(name, { holders: 2, value: `${at}` }).then((lock) => held.push(at) && lock));
     await until(async () => (await own.range({ prefix: `/proa/lock/${name}/` })).items.length > at);
   }
-  const { message } = await rejection(own.lock(name, { holders: 2, timeoutMs: 300 }));
-  expect(message).toMatch(/by "0" \(lease \d+\), "1" \(lease \d+\)$/);
+  const stop = new AbortController();
+  const announced = { holders: 2, signal: stop.signal, [onQueued]: ({ holders }) => stop.abort(new Error(holders)) };
+  const { message } = await rejection(own.lock(name, announced));
+  expect(message).toMatch(/^"0" \(lease \d+\), "1" \(lease \d+\)$/);
   for (const [at, lock] of locks.entries()) {
     await Promise.all(locks.slice(0, at + 2));
     expect(held.toSorted()).toEqual([0, 1, 2, 3, 4, 5].slice(0, at + 2));
