@@ -164,6 +164,7 @@ async function etcdListenersOf(
   const { listeners: addresses, clientTls: settings } = etcdMember;
   const tls =
     settings === null ? null : new (await import("../net/tls/node_tls.ts")).NodeTls(settings, logger, () => false);
+  void tls?.warnOfRefusal();
   const needsCertificate = settings?.clientCertificates === "required";
   return addresses.map(({ host: hostname, port, path, serves, http, https }) => {
     assert(!https || tls !== null, "an https listener has no certificate");

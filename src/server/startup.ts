@@ -257,6 +257,7 @@ async function start<T>(
   ({ member } = attached);
   settleAddresses(member, settings, planned);
   await warnOfCertificateHost(settings, self, logger);
+  if (!isManaged(settings)) void secure?.tls.warnOfRefusal(); // a managed node issues its own certificates
   await environment.beforeListening?.(member);
   await attached.beforeListening?.(self);
   if (isOpen) {

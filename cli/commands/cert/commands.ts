@@ -79,7 +79,7 @@ const show = command({
   connects: false,
   summary: "Show and verify certificates",
   description:
-    "Takes files or endpoints of running nodes. Exits with 8 if a certificate has expired, or does not match its key or CA.",
+    "Takes files or endpoints of running nodes. Exits with 8 if a certificate has expired, does not match its key or CA, or would be refused in a TLS handshake.",
   args: { certificates: rest(text, "files, or endpoints as host:port") },
   options: {
     dir: optionOr("directory", pathText, "tls", "the directory to list if no certificate is named"),

@@ -9,11 +9,13 @@ import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { readClientEndpoint } from "../../../src/api/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
-import { checkMaterial } from "../../../src/net/tls/checks.ts";
+import type { Usage } from "../../../src/net/tls/certificate_fields.ts";
+import { checkMaterial, obstacleError, obstacleIn } from "../../../src/net/tls/checks.ts";
 import { certificateOf } from "../../../src/net/tls/explain.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
 import { certificateDetails, parseCertificate, type CertificateDetails } from "../../../src/net/tls/inspect.ts";
 import { readPemFile, tlsError } from "../../../src/net/tls/pem.ts";
+import { findRefusal } from "../../../src/net/tls/trial_handshake.ts";
 import { formatInstant } from "../../../src/lib/moment.ts";
 
 interface CertificateInfo {
@@ -21,7 +23,7 @@ interface CertificateInfo {
   readonly source: string;
   readonly facts: CertificateDetails;
   /** Why the certificate is invalid; null if it is valid. */
-  readonly problem: string | null;
+  readonly problem: ProaError | null;
 }
 
 export async function showCertificates(options: RequestOf<"cert show">, context: Context): Promise<void> {
@@ -30,13 +32,12 @@ export async function showCertificates(options: RequestOf<"cert show">, context:
   const infos: CertificateInfo[] = [];
   for (const source of sources) {
     const endpoint = endpointOf(source);
-    if (endpoint === null) for (const info of inspectFile(source, options)) infos.push(info);
+    if (endpoint === null) for (const info of await inspectFile(source, options)) infos.push(info);
     else infos.push(await inspectEndpoint(endpoint, options.ca ?? tlsPathsOf(context)?.ca ?? null, timeoutMs));
   }
   context.output.result(infos.map(jsonOf), () => infos.map(textOf).join("\n"));
   const [problem] = infos.flatMap((info) => info.problem ?? []);
-  if (problem !== undefined)
-    throw tlsError(problem, { hint: "issue a new certificate with proa cert node or proa cert client" });
+  if (problem !== undefined) throw problem;
 }
 
 function certificatesIn(directory: string): readonly string[] {
@@ -56,36 +57,57 @@ function endpointOf(source: string): string | null {
 }
 
 async function inspectEndpoint(endpoint: string, ca: string | null, timeoutMs: number): Promise<CertificateInfo> {
-  const { certificate, problem } = await certificateOf(endpoint, ca, timeoutMs);
-  return { source: endpoint, facts: certificateDetails(certificate), problem };
+  const { certificate, problem, hint } = await certificateOf(endpoint, ca, timeoutMs);
+  return {
+    source: endpoint,
+    facts: certificateDetails(certificate),
+    problem: problem === null ? null : tlsError(problem, { hint }),
+  };
 }
 
-function inspectFile(path: string, options: RequestOf<"cert show">): readonly CertificateInfo[] {
+async function inspectFile(path: string, options: RequestOf<"cert show">): Promise<readonly CertificateInfo[]> {
   const named = { ca: options.ca ?? null, key: options.key ?? null };
-  const { certificates } = readPemFile(path);
-  return certificates.map((pem, at) => {
-    const facts = certificateDetails(parseCertificate(pem, path));
-    return { source: path, facts, problem: at > 0 ? null : validationErrorOf(path, facts, named) };
-  });
+  const all = readPemFile(path).certificates.map((pem) => certificateDetails(parseCertificate(pem, path)));
+  const problem = all[0] === undefined ? null : await validationErrorOf(path, all[0], named);
+  return all.map((facts, at) => ({ source: path, facts, problem: at > 0 ? null : problem }));
 }
 
 /** Checks the certificate of a node or client against its key and its CA, if those files exist. */
-function validationErrorOf(
+async function validationErrorOf(
   path: string,
-  { isCa }: CertificateDetails,
+  { isCa, usages }: CertificateDetails,
   named: { readonly ca: string | null; readonly key: string | null },
-): string | null {
+): Promise<ProaError | null> {
   try {
     const found = completePaths({ ...named, cert: path });
-    const hasKey = found.key !== null || readPemFile(path).keys.length > 0;
+    const { certificates, keys } = readPemFile(path);
+    const hasKey = found.key !== null || keys.length > 0;
     const paths = isCa ? { ca: path, cert: null, key: null } : { ...found, cert: hasKey ? path : null };
-    checkMaterial(readMaterial(paths), paths, []);
-    if (!hasKey && !isCa) checkMaterial({ ca: readPemFile(path).certificates.join("") }, { ...paths, ca: path }, []);
-    return null;
+    const material = readMaterial(paths);
+    checkMaterial(material, paths, []);
+    if (isCa) return null;
+    if (hasKey) return await refusalFor(usages, (usage) => findRefusal(material, paths, usage));
+    const cert = certificates.join("");
+    checkMaterial({ ca: cert }, { ...paths, ca: path }, []);
+    // A handshake needs the key. The known obstacles stand in for it on the runtime that they describe.
+    if (!("Bun" in globalThis)) return null;
+    return await refusalFor(usages, (usage) => {
+      const obstacle = obstacleIn({ ...material, cert }, usage);
+      return Promise.resolve(obstacle && obstacleError(parseCertificate(cert, path), path, obstacle));
+    });
   } catch (error) {
-    if (error instanceof ProaError) return error.message;
+    if (error instanceof ProaError) return error;
     throw error;
   }
+}
+
+/** A certificate must work for every usage that it names, or for at least one if its usages are unrestricted. */
+async function refusalFor(
+  usages: readonly Usage[] | null,
+  check: (usage: Usage) => Promise<ProaError | null>,
+): Promise<ProaError | null> {
+  const refusals = await Promise.all((usages ?? (["server", "client"] as const)).map(check));
+  return usages === null && refusals.includes(null) ? null : (refusals.find((refusal) => refusal !== null) ?? null);
 }
 
 function jsonOf({ source, facts, problem }: CertificateInfo): Readonly<Record<string, unknown>> {
@@ -103,7 +125,7 @@ function jsonOf({ source, facts, problem }: CertificateInfo): Readonly<Record<st
     expires_in_s: Math.floor((until.getTime() - Date.now()) / 1000),
     serial: serialNumber,
     sha256: fingerprint,
-    problem,
+    problem: problem?.message ?? null,
   };
 }
 
@@ -123,7 +145,7 @@ function textOf({ source, facts, problem }: CertificateInfo): string {
     ["signed by", issuer],
     ["expires", formatInstant(until)],
     ["sha256", fingerprint],
-    ["problem", problem],
+    ["problem", problem?.message ?? null],
   ] as const;
   return `${source}\n${fieldLines(
     rows.map(([name, value]) => [`  ${name}`, value]),

@@ -1,7 +1,21 @@
 /** Validates certificates before a peer rejects them. Errors name the problem, the subject and the relevant date. */
 import type { X509Certificate } from "node:crypto";
+import { createSecureContext } from "node:tls";
+import type { ProaError } from "../../lib/errors.ts";
+import { onNode } from "../../lib/on_node.ts";
+import { errorCode } from "../../lib/system_errors.ts";
+import { fieldsOf, hexOf, type Usage } from "./certificate_fields.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
-import { certificateDetails, parseCertificate, parseKey, type Usage, parseCertificates } from "./inspect.ts";
+import { certificateDetails, hasSignatureOf, parseCertificate, parseKey, parseCertificates } from "./inspect.ts";
+import {
+  extensionsObstacle,
+  findObstacle,
+  keyTypeObstacle,
+  keyUsageObstacle,
+  type Obstacle,
+  signatureObstacle,
+  unknownObstacle,
+} from "./obstacles.ts";
 import { tlsError } from "./pem.ts";
 import { formatInstant } from "../../lib/moment.ts";
 
@@ -14,17 +28,51 @@ export function checkMaterial(material: ClientMaterial, paths: TlsPaths, usages:
   if (material.cert === undefined || paths.cert === null) return;
   const [leaf, ...intermediates] = parseCertificates(material.cert, paths.cert);
   if (leaf === undefined) return;
-  const keyPath = paths.key ?? paths.cert;
-  const key = parseKey(material.key ?? "", keyPath);
-  const { name } = certificateDetails(leaf);
-  if (!leaf.checkPrivateKey(key)) {
-    throw tlsError(`Cannot use the certificate of ${name} in ${paths.cert}: the key in ${keyPath} does not match it`, {
-      hint: "specify the matching key with --key",
-    });
-  }
+  checkKey(leaf, material.key ?? "", { cert: paths.cert, key: paths.key ?? paths.cert });
   checkValidity(leaf, paths.cert);
   checkUsages(leaf, paths.cert, usages);
   if (cas.length > 0) checkIssuer(leaf, { intermediates, cas }, paths);
+}
+
+function checkKey(leaf: X509Certificate, pem: string, paths: Readonly<Record<"cert" | "key", string>>): void {
+  try {
+    if (leaf.checkPrivateKey(parseKey(pem, paths.key))) return;
+    const { name } = certificateDetails(leaf);
+    throw tlsError(
+      `Cannot use the certificate of ${name} in ${paths.cert}: the key in ${paths.key} does not match it`,
+      {
+        hint: "specify the matching key with --key",
+      },
+    );
+  } catch (error) {
+    // Unlike OpenSSL, the other libraries report a key of an unsupported type as corrupt, or as another key.
+    const obstacle = onNode ? null : keyTypeObstacle(leaf);
+    throw obstacle === null ? error : obstacleError(leaf, paths.cert, obstacle);
+  }
+}
+
+/** Throws TLS_FAILED if the TLS library cannot even begin a handshake with material that has passed {@link checkMaterial}. */
+export function checkLoadable(material: ClientMaterial, paths: TlsPaths): void {
+  const { cert, key } = material;
+  if (cert === undefined || key === undefined) return;
+  try {
+    createSecureContext({ cert, key });
+  } catch (error) {
+    const leaf = parseCertificate(cert, paths.cert ?? "");
+    const obstacle = keyTypeObstacle(leaf) ?? keyUsageObstacle(leaf);
+    throw obstacleError(leaf, paths.cert ?? "", obstacle ?? unknownObstacle(errorCode(error) ?? String(error)));
+  }
+}
+
+/** The first known reason why the certificate in `material` does not work for `usage`. */
+export function obstacleIn({ cert = "", ca = "" }: ClientMaterial, usage: Usage): Obstacle | null {
+  const [leaf, ...intermediates] = parseCertificates(cert, "the certificate");
+  if (leaf === undefined) return null;
+  return findObstacle(leaf, issuersOf(leaf, { intermediates, cas: parseCertificates(ca, "the CA") }), usage);
+}
+
+export function obstacleError(certificate: X509Certificate, path: string, { reason, hint }: Obstacle): ProaError {
+  return tlsError(`Cannot use ${path}: the certificate of ${certificateDetails(certificate).name} ${reason}`, { hint });
 }
 
 /**
@@ -58,36 +106,61 @@ function checkUsages(certificate: X509Certificate, path: string, required: reado
   });
 }
 
-/** Checks that a chain leads from `certificate` to a trusted CA. */
-function checkIssuer(
-  certificate: X509Certificate,
-  known: { readonly intermediates: readonly X509Certificate[]; readonly cas: readonly X509Certificate[] },
-  { ca, cert }: TlsPaths,
-): void {
-  const visited = new Set<X509Certificate>();
-  let current = certificate;
-  for (;;) {
-    const isSigner = (candidate: X509Certificate): boolean => hasSigned(candidate, current);
-    if (known.cas.some((caCert) => isSigner(caCert) || caCert.raw.equals(current.raw))) return;
-    const next = known.intermediates.find((candidate) => isSigner(candidate) && !visited.has(candidate));
-    if (next === undefined) break;
-    visited.add(next);
-    current = next;
-  }
-  const { name } = certificateDetails(certificate);
-  throw tlsError(`Cannot use ${cert}: the certificate of ${name} ${issuerMismatch(current, known.cas, ca ?? "")}`, {
-    hint: "specify the issuing CA with --ca, or issue a new certificate with proa cert node or proa cert client",
-  });
+/** The certificates that may be above a leaf. */
+export interface KnownIssuers {
+  readonly intermediates: readonly X509Certificate[];
+  readonly cas: readonly X509Certificate[];
 }
 
-/** Completes "the certificate of NAME …" for a certificate that none of `cas` in the file `path` has signed. */
-export function issuerMismatch(certificate: X509Certificate, cas: readonly X509Certificate[], path: string): string {
-  const { issuer } = certificateDetails(certificate);
-  const trusted = cas.map(certificateDetails);
+/** The certificates that have signed `certificate` and each other, up to a trusted CA or as far as they are known. */
+export function issuersOf(
+  certificate: X509Certificate,
+  { intermediates, cas }: KnownIssuers,
+): readonly X509Certificate[] {
+  const issuers: X509Certificate[] = [];
+  for (let current = certificate; !isAmong(current, cas);) {
+    const next = [...cas, ...intermediates].find((ca) => !issuers.includes(ca) && hasSigned(ca, current));
+    if (next === undefined) break;
+    issuers.push(next);
+    current = next;
+  }
+  return issuers;
+}
+
+function isAmong({ raw }: X509Certificate, certificates: readonly X509Certificate[]): boolean {
+  return certificates.some((other) => other.raw.equals(raw));
+}
+
+function checkIssuer(certificate: X509Certificate, known: KnownIssuers, { ca, cert }: TlsPaths): void {
+  const hint = "specify the issuing CA with --ca, or issue a new certificate with proa cert node or proa cert client";
+  const mismatch = issuerMismatch(certificate, known, { path: ca ?? "", hint });
+  if (mismatch !== null) throw obstacleError(certificate, cert ?? "", mismatch);
+}
+
+/** Why no chain leads from `certificate` to a CA in the file `path`; null if one does. `hint` is for a wrong file. */
+export function issuerMismatch(
+  certificate: X509Certificate,
+  known: KnownIssuers,
+  { path, hint }: { readonly path: string; readonly hint: string },
+): Obstacle | null {
+  const last = issuersOf(certificate, known).at(-1) ?? certificate;
+  if (isAmong(last, known.cas)) return null;
+  const issuerName = hexOf(fieldsOf(last.raw).issuer);
+  const candidates = [...known.cas, ...known.intermediates].filter(({ raw }) => !raw.equals(last.raw));
+  const named = candidates.find(({ raw }) => hexOf(fieldsOf(raw).subject) === issuerName);
+  if (named !== undefined && hasSignatureOf(named, last)) return extensionsObstacle(named);
+  const unverifiable = named === undefined || onNode ? null : signatureObstacle(last, named); // OpenSSL verifies all types
+  if (unverifiable !== null) return unverifiable;
+  const { issuer } = certificateDetails(last);
+  const direct = certificateDetails(certificate).issuer;
+  const signers = direct === issuer ? issuer : `${direct}, whose chain leads to ${issuer}`;
+  const trusted = known.cas.map(certificateDetails);
   const namesake = trusted.find(({ name }) => name === issuer);
-  if (namesake === undefined)
-    return `was signed by ${issuer}, but ${path} contains ${trusted.map(({ name }) => name).join(", ")}`;
-  return `was signed by a CA named ${issuer}, but ${path} contains a different CA with the same name (SHA-256 ${namesake.fingerprint.slice(0, 16)}…)`;
+  const reason =
+    namesake === undefined
+      ? `was signed by ${signers}, but ${path} contains ${trusted.map(({ name }) => name).join(", ")}`
+      : `was signed by a CA named ${issuer}, but ${path} contains a different CA with the same name (SHA-256 ${namesake.fingerprint.slice(0, 16)}…)`;
+  return { reason, hint };
 }
 
 /** Whether `ca` has signed the first certificate of a connection's `chain`, directly or through the CAs that follow it. */

@@ -1,11 +1,12 @@
 /** Identifies a client by the certificate that it presented in the handshake. */
-import { createHash } from "node:crypto";
-import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:tls";
+import { createHash, type X509Certificate } from "node:crypto";
+import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import { alternativeNamesOf, certificateDetails, parseCertificate, usagesIn } from "./inspect.ts";
 import { namesIn } from "./names.ts";
 import { serialNumberIn } from "./serial_number.ts";
 import { invalidityOf } from "./checks.ts";
+import { findObstacle } from "./obstacles.ts";
 
 /** Bounds the signatures that are checked for one connection. Certificates. */
 const chainLengthMax = 10;
@@ -51,13 +52,20 @@ function chainOf(leaf: DetailedPeerCertificate): readonly string[] {
   return chain;
 }
 
+/** The CAs above `presented`, as far as the other end has sent them or this end trusts them. They are not verified. */
+export function presentedIssuers(presented: DetailedPeerCertificate): readonly X509Certificate[] {
+  const [, ...issuers] = chainOf(presented);
+  return issuers.map((der) => parseCertificate(Buffer.from(der, "base64"), "a connection"));
+}
+
 /** Describes why the TLS library rejected a certificate with `code`, with the subject and the relevant date. */
-function describeVerifyError({ raw }: PeerCertificate, code: string): string {
-  const certificate = parseCertificate(raw, "the client");
-  const { name, issuer, usages } = certificateDetails(certificate);
+function describeVerifyError(presented: DetailedPeerCertificate, code: string): string {
+  const certificate = parseCertificate(presented.raw, "the client");
+  const { name, issuer } = certificateDetails(certificate);
   const invalidity = invalidityOf(certificate);
   if (invalidity !== null) return `the certificate of ${name} ${invalidity.reason}`;
-  if (usages?.includes("client") === false) return `the certificate of ${name} is for a server, and not for a client`;
+  const obstacle = findObstacle(certificate, presentedIssuers(presented), "client");
+  if (obstacle !== null) return `the certificate of ${name} ${obstacle.reason}; ${obstacle.hint}`;
   if (/ISSUER|VERIFY|SELF_SIGNED|SIGNATURE/i.test(code))
     return `the certificate of ${name} was signed by ${issuer}, which this node does not trust, even if its own CA has the same name`;
   return `the certificate of ${name} is refused: ${code}`;

@@ -11,6 +11,8 @@ export interface TlsMaterial {
   readonly key: string;
   /** False if the certificate of a server is accepted without any check. */
   readonly rejectUnauthorized?: boolean;
+  /** Whether the TLS library refuses to load the certificate. A node starts nevertheless, with a warning. */
+  readonly isUnloadable?: boolean;
 }
 
 /** A client may have no certificate, and may use the system trust store. */

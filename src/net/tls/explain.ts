@@ -1,12 +1,22 @@
 /** Diagnoses a failed TLS connection. Checks the local files first, and then the server's certificate. */
 import type { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
 import { asProaError, proa, ProaError } from "../../lib/errors.ts";
-import { checkMaterial, hasSigned, issuerMismatch, invalidityOf } from "./checks.ts";
+import { checkLoadable, checkMaterial, issuerMismatch, issuersOf, invalidityOf, obstacleError } from "./checks.ts";
+import { presentedIssuers } from "./client_certificate.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
 import { certificateDetails, parseCertificate, parseCertificates } from "./inspect.ts";
 import { isMemberName } from "./member_certificate.ts";
+import {
+  findObstacle,
+  keyUsageErrorCode,
+  keyUsageObstacle,
+  missingDigitalSignature,
+  type Obstacle,
+  unknownObstacle,
+} from "./obstacles.ts";
 import { pemOf, tlsError } from "./pem.ts";
 import { withSystemTrust } from "./trust.ts";
 import { errorCode } from "../../lib/system_errors.ts";
@@ -20,15 +30,17 @@ export async function explainFailure(
 ): Promise<ProaError | null> {
   try {
     checkMaterial(material, paths, ["client"]);
+    checkLoadable(material, paths);
   } catch (error) {
     return asProaError(error);
   }
   const { endpoint } = unpin(target);
   const presented = await probeServer(target, withSystemTrust(material), timeoutMs);
-  if (presented === "plain") return plaintextServerError(endpoint);
-  return presented === null
-    ? null
-    : verificationError(presented, { endpoint, ca: material.ca ?? null, path: paths.ca });
+  if (presented === null) return null;
+  if (presented === "own_key_usage")
+    return obstacleError(parseCertificate(material.cert ?? "", ""), paths.cert ?? "", missingDigitalSignature);
+  if (typeof presented === "string") return handshakeError(presented, endpoint);
+  return verificationError(presented, { endpoint, ca: material.ca ?? null, path: paths.ca });
 }
 
 /**
@@ -39,20 +51,19 @@ export async function certificateOf(
   endpoint: string,
   ca: string | null,
   timeoutMs: number,
-): Promise<{ readonly certificate: X509Certificate; readonly problem: string | null }> {
+): Promise<{ readonly certificate: X509Certificate; readonly problem: string | null; readonly hint: string }> {
   const material = readMaterial({ ca, cert: null, key: null });
+  parseCertificates(material.ca ?? "", ca ?? ""); // the TLS library would not name a corrupt file
   const presented = await probeServer(endpoint, material, timeoutMs);
-  if (presented === "plain") throw plaintextServerError(endpoint);
+  if (typeof presented === "string") throw handshakeError(presented, endpoint);
   if (presented === null) {
     throw new ProaError("UNREACHABLE", `Cannot get the certificate of ${endpoint}: no TLS server responds`, {
       hint: ["allow a distant node more time with --timeout, or see which nodes serve: ", proa`cluster status`],
     });
   }
-  const effective = ca === null ? { ...presented, isTrusted: true } : presented;
-  return {
-    certificate: presented.certificate,
-    problem: verificationError(effective, { endpoint, ca: material.ca ?? null, path: ca })?.message ?? null,
-  };
+  const effective = ca === null ? { ...presented, chainError: null } : presented;
+  const error = verificationError(effective, { endpoint, ca: material.ca ?? null, path: ca });
+  return { certificate: presented.certificate, problem: error?.message ?? null, hint: error?.hint ?? "" };
 }
 
 /** The certificate of `endpoint` in PEM; null unless a trusted CA has issued it for that host. */
@@ -62,11 +73,20 @@ export async function verifiedCertificateOf(
   timeoutMs: number,
 ): Promise<string | null> {
   const presented = await probeServer(endpoint, material, timeoutMs);
-  if (presented === null || presented === "plain" || !presented.isTrusted || presented.identityError) return null;
+  if (presented === null || typeof presented === "string" || presented.chainError !== null || presented.identityError)
+    return null;
   return pemOf({ label: "CERTIFICATE", base64: presented.certificate.raw.toString("base64") });
 }
 
-function plaintextServerError(endpoint: string): ProaError {
+/** The server does not use TLS, or the certificate of the server or of this end lacks the key usage for a handshake. */
+type HandshakeFailure = "plain" | "key_usage" | "own_key_usage";
+
+function handshakeError(failure: HandshakeFailure, endpoint: string): ProaError {
+  if (failure !== "plain") {
+    const { reason, hint } = missingDigitalSignature;
+    const detail = { reason: "certificate_refused", subject: endpoint, hint } as const;
+    return tlsError(`Cannot trust ${endpoint}: its certificate ${reason}`, detail);
+  }
   return tlsError(`Cannot connect to ${endpoint} with TLS: the server uses another protocol`, {
     subject: endpoint,
     hint:
@@ -79,36 +99,44 @@ function plaintextServerError(endpoint: string): ProaError {
 interface PresentedCertificate {
   readonly host: string;
   readonly certificate: X509Certificate;
+  readonly intermediates: readonly X509Certificate[];
   readonly identityError: Error | undefined;
-  readonly isTrusted: boolean;
+  /** The library's code if it refuses the chain, whatever the host; otherwise null. */
+  readonly chainError: string | null;
 }
 
-/** Returns `plain` if the server does not use TLS, and null if no server responds. */
+/** Returns null if no server responds. */
 function probeServer(
   target: string,
   material: ClientMaterial,
   timeoutMs: number,
-): Promise<PresentedCertificate | "plain" | null> {
+): Promise<PresentedCertificate | HandshakeFailure | null> {
   const { endpoint, address } = unpin(target);
   if (!URL.canParse(`https://${endpoint}`)) return Promise.resolve(null); // an IPv6 address with a zone
   const { hostname, port } = new URL(`https://${endpoint}`);
   const to = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 443) };
   const pinned = address === undefined ? {} : { host: address, servername: to.host };
+  // Servers with another TLS library accept such a certificate, so only an alert shows that it is the cause.
+  const expectsAlert = material.cert !== undefined && keyUsageObstacle(parseCertificate(material.cert, "")) !== null;
+  const unchecked = { rejectUnauthorized: false, checkServerIdentity: () => undefined };
   let cleanup = (): void => undefined;
-  const presented = new Promise<PresentedCertificate | "plain" | null>((resolve) => {
-    const socket: TLSSocket = connect({ ...to, ...pinned, ...material, rejectUnauthorized: false }, () => {
-      const peer = socket.getPeerCertificate();
-      const certificate = parseCertificate(peer.raw, to.host);
-      resolve({
+  const presented = new Promise<PresentedCertificate | HandshakeFailure | null>((resolve) => {
+    let found: PresentedCertificate | null = null;
+    const socket: TLSSocket = connect({ ...to, ...pinned, ...material, ...unchecked }, () => {
+      const peer = socket.getPeerCertificate(true);
+      found = {
         host: to.host,
-        certificate,
+        certificate: parseCertificate(peer.raw, to.host),
+        intermediates: presentedIssuers(peer),
         identityError: checkServerIdentity(to.host, peer),
-        isTrusted: socket.authorized,
-      });
+        chainError: socket.authorized ? null : String(socket.authorizationError),
+      };
+      if (expectsAlert) socket.resume().end(); // in TLS 1.3, the alert follows the handshake
+      else resolve(found);
     });
-    socket.on("error", (error) => resolve(isNonTlsError(error) ? "plain" : null));
-    socket.on("close", () => resolve(null));
-    const timer = setTimeout(() => resolve(null), timeoutMs);
+    socket.on("error", (error) => resolve(handshakeFailureOf(errorCode(error) ?? "", expectsAlert) ?? found));
+    socket.on("close", () => resolve(found));
+    const timer = setTimeout(() => resolve(found), timeoutMs);
     cleanup = () => {
       clearTimeout(timer);
       socket.destroy();
@@ -117,14 +145,15 @@ function probeServer(
   return presented.finally(() => cleanup());
 }
 
-/** Whether the error means that the response was not TLS. */
-function isNonTlsError(error: Error): boolean {
-  return /WRONG_VERSION|PROTOCOL|HANDSHAKE_FAILURE/.test(errorCode(error) ?? "");
+function handshakeFailureOf(code: string, expectsAlert: boolean): HandshakeFailure | null {
+  if (code === keyUsageErrorCode) return "key_usage";
+  if (expectsAlert && code.endsWith("ALERT_ILLEGAL_PARAMETER")) return "own_key_usage";
+  return /WRONG_VERSION|PROTOCOL|HANDSHAKE_FAILURE/.test(code) ? "plain" : null;
 }
 
 /** The server is the subject of the error if no other CA would make its certificate acceptable. */
 function verificationError(
-  { host, certificate, identityError, isTrusted }: PresentedCertificate,
+  { host, certificate, intermediates, identityError, chainError }: PresentedCertificate,
   { endpoint, ca, path }: { readonly endpoint: string; readonly ca: string | null; readonly path: string | null },
 ): ProaError | null {
   const { name, issuer, alternativeNames } = certificateDetails(certificate);
@@ -141,14 +170,23 @@ function verificationError(
       invalidity.hint ?? "issue a new certificate for this node: proa cert node",
       endpoint,
     );
-  if (ca === null && !isTrusted)
-    return trustError(
-      `was signed by ${issuer}, which this machine does not trust`,
-      "run proa context export on a host of the cluster, and proa context import on this machine; or specify the cluster's CA: --ca ca.crt",
-    );
-  const cas = parseCertificates(ca ?? "", path ?? "");
-  if (!isTrusted && !cas.some((caCert) => hasSigned(caCert, certificate)))
-    return trustError(issuerMismatch(certificate, cas, path ?? "--ca"), "specify this cluster's current CA with --ca");
+  if (chainError !== null) {
+    const known = { intermediates, cas: parseCertificates(ca ?? "", path ?? "") };
+    const mismatch =
+      ca === null
+        ? unknownIssuer(issuer)
+        : issuerMismatch(certificate, known, {
+            path: path ?? "--ca",
+            hint: "specify this cluster's current CA with --ca",
+          });
+    if (mismatch !== null) return trustError(mismatch.reason, mismatch.hint);
+    const obstacle = findObstacle(certificate, issuersOf(certificate, known), "server") ?? unknownObstacle(chainError);
+    return trustError(obstacle.reason, obstacle.hint, endpoint);
+  }
+  if (identityError !== undefined && isIP(host) !== 0 && alternativeNames.includes(`DNS:${host}`)) {
+    const hint = `reissue the certificate with IP:${host} in its subjectAltName`;
+    return trustError(`has ${host} as a DNS name, and not as an IP address`, hint, endpoint);
+  }
   if (identityError !== undefined) {
     const names = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "")).join(", ");
     return trustError(
@@ -160,4 +198,11 @@ function verificationError(
     );
   }
   return null;
+}
+
+function unknownIssuer(issuer: string): Obstacle {
+  return {
+    reason: `was signed by ${issuer}, which this machine does not trust`,
+    hint: "run proa context export on a host of the cluster, and proa context import on this machine; or specify the cluster's CA: --ca ca.crt",
+  };
 }

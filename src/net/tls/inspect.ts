@@ -5,7 +5,7 @@ import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "n
 import { readJsonText } from "../../lib/json.ts";
 import { forShell, quoteWord } from "../../lib/shell_quote.ts";
 import { tlsError, splitPem } from "./pem.ts";
-import { childrenOf } from "./der.ts";
+import { extensionIn, type Usage, usagesInList } from "./certificate_fields.ts";
 import { namesIn, certificateHost } from "./names.ts";
 import { serialNumberIn } from "./serial_number.ts";
 
@@ -24,8 +24,6 @@ export interface CertificateDetails {
   /** The permitted usages; null if they are unrestricted. */
   readonly usages: readonly Usage[] | null;
 }
-
-export type Usage = "server" | "client";
 
 /** Parses the first certificate of `pem`, or a DER certificate. Throws TLS_FAILED, naming `path`, for invalid input. */
 export function parseCertificate(pem: string | Uint8Array, path: string): X509Certificate {
@@ -46,6 +44,15 @@ export function parseCertificates(pem: string, path: string): readonly X509Certi
 export function keyIdOf(pem: string): string {
   const key = parseCertificate(pem, "the CA").publicKey.export({ type: "spki", format: "der" });
   return createHash("sha256").update(key).digest("hex").slice(0, 32);
+}
+
+/** Whether the key of `signer` has signed `certificate`, whatever their names and extensions. */
+export function hasSignatureOf(signer: X509Certificate, certificate: X509Certificate): boolean {
+  try {
+    return certificate.verify(signer.publicKey);
+  } catch {
+    return false; // the key is decoded only now, and may be corrupt
+  }
 }
 
 export function certificateDetails(certificate: X509Certificate): CertificateDetails {
@@ -89,22 +96,11 @@ export function alternativeNamesOf(text: string): readonly string[] {
   });
 }
 
-/** The DER content of object identifiers, in hexadecimal. */
-const oids = { extendedKeyUsage: "551d25", server: "2b06010505070301", client: "2b06010505070302", any: "551d2500" };
-const extensionsTag = 0xa3;
-
 /** The extended key usages (RFC 5280 §4.2.1.12), read from the DER because the runtimes report them differently. */
 export function usagesIn(der: Uint8Array): readonly Usage[] | null {
-  const [certificate] = childrenOf({ content: Buffer.from(der) });
-  const [signedPart] = childrenOf(certificate);
-  const [extensions] = childrenOf(childrenOf(signedPart).find(({ tag }) => tag === extensionsTag));
-  const extension = childrenOf(extensions)
-    .map(childrenOf)
-    .find(([id]) => id?.content.toString("hex") === oids.extendedKeyUsage);
-  if (extension === undefined) return null;
-  const [list] = childrenOf(extension.at(-1));
-  const ids = childrenOf(list).map(({ content }) => content.toString("hex"));
-  return ids.includes(oids.any) ? null : (["server", "client"] as const).filter((usage) => ids.includes(oids[usage]));
+  const list = extensionIn(der, "extendedKeyUsage");
+  const usages = list === undefined ? null : usagesInList(list);
+  return usages?.every((usage) => usage !== "any") === true ? usages : null;
 }
 
 /** The private key from the file at `path`. Throws TLS_FAILED if the key is missing or unusable. */

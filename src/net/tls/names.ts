@@ -2,6 +2,7 @@
 import { isIP } from "node:net";
 import { domainToASCII } from "node:url";
 import { ProaError } from "../../lib/errors.ts";
+import { fieldsOf, hexOf } from "./certificate_fields.ts";
 import { childrenOf, type DerValue } from "./der.ts";
 
 export interface DistinguishedName {
@@ -12,25 +13,30 @@ export interface DistinguishedName {
 
 /** The DER content of object identifiers, in hexadecimal. */
 const oids = { commonName: "550403", organization: "55040a" };
-const tags = { utf8String: 0x0c, universalString: 0x1c, bmpString: 0x1e, sequence: 0x30 };
+const tags = { utf8String: 0x0c, universalString: 0x1c, bmpString: 0x1e };
 
 /** The names of a certificate (RFC 5280 §4.1). */
 export function namesIn(der: Uint8Array): Readonly<Record<"subject" | "issuer", DistinguishedName>> {
-  const [signedPart] = childrenOf(childrenOf({ content: Buffer.from(der) })[0]);
-  const [, issuer, , subject] = childrenOf(signedPart).filter(({ tag }) => tag === tags.sequence);
+  const { subject, issuer } = fieldsOf(der);
   return { subject: distinguishedNameOf(subject), issuer: distinguishedNameOf(issuer) };
 }
 
 /** Reads `Name` of RFC 5280 §4.1.2.4. */
 export function distinguishedNameOf(name: DerValue | undefined): DistinguishedName {
-  const attributes = childrenOf(name).flatMap(childrenOf).map(childrenOf);
-  const valuesOf = (oid: string): readonly string[] =>
-    attributes.flatMap(([id, value]) => (value && id?.content.toString("hex") === oid ? textOf(value) : []));
-  const [commonName = ""] = valuesOf(oids.commonName);
+  const [commonName = ""] = commonNamesOf(name);
   return {
     commonName: commonName === "" ? null : commonName,
-    organizations: valuesOf(oids.organization),
+    organizations: valuesOf(name, oids.organization),
   };
+}
+
+export function commonNamesOf(name: DerValue | undefined): readonly string[] {
+  return valuesOf(name, oids.commonName);
+}
+
+function valuesOf(name: DerValue | undefined, oid: string): readonly string[] {
+  const attributes = childrenOf(name).flatMap(childrenOf).map(childrenOf);
+  return attributes.flatMap(([id, value]) => (value && hexOf(id) === oid ? textOf(value) : []));
 }
 
 /** Empty if the value is not valid in its encoding. */

@@ -12,7 +12,9 @@ import type { TlsRestrictions } from "./restrictions.ts";
 import { WatchedFiles } from "./watched_files.ts";
 import { OpenConnections } from "./open_connections.ts";
 import { listenWithTls } from "./terminator.ts";
-import { checkMaterial } from "./checks.ts";
+import { checkLoadable, checkMaterial } from "./checks.ts";
+import type { Usage } from "./certificate_fields.ts";
+import { reportInternalError } from "../http/failure_boundary.ts";
 
 /** The TLS settings of a node. */
 export interface NodeTlsSettings extends TlsPaths {
@@ -32,31 +34,86 @@ export interface UsedCertificate extends Pick<CertificateDetails, "name" | "from
   readonly kind: "node" | "authority";
 }
 
+interface Requirements {
+  readonly verifiesPeers: boolean;
+  /** Whether the CA file must also hold the CA of this node's certificate. */
+  readonly isSignedByCa: boolean;
+  readonly usages: readonly Usage[];
+}
+
 export class NodeTls {
   readonly settings: NodeTlsSettings;
   readonly credentials: WatchedFiles;
   readonly connections: OpenConnections;
   private readonly logger: Logger;
+  /** The content of the files in use; null until they have been read. */
+  private found: ClientMaterial | null = null;
+  private warnsOfRefusal = false;
 
   /** Throws TLS_FAILED for certificates that cannot be used. A node without peers needs only a server certificate. */
-  constructor(settings: NodeTlsSettings, logger: Logger, hasPeers: () => boolean = () => true) {
+  constructor(
+    settings: NodeTlsSettings,
+    logger: Logger,
+    private readonly hasPeers: () => boolean = () => true,
+  ) {
     const { hasSeparateClientCa = false, isUnverified = false } = settings;
 
     const paths = hasSeparateClientCa ? settings : completePaths(settings);
     this.settings = { ...settings, ...paths };
     this.logger = logger;
     const read = (): TlsMaterial => {
-      const verifiesPeers = !isUnverified && hasPeers();
+      const { verifiesPeers, isSignedByCa, usages } = this.requirements();
       const found = readMaterial(paths);
       const material = requireCompleteMaterial(found, verifiesPeers || settings.clientCertificates === "required");
       const { ca = "", ...own } = found;
-      for (const part of hasSeparateClientCa && !verifiesPeers ? [{ ca }, own] : [found])
-        checkMaterial(part, paths, verifiesPeers ? ["server", "client"] : ["server"]);
-      return isUnverified ? { ...material, rejectUnauthorized: false } : material;
+      for (const part of isSignedByCa ? [found] : [{ ca }, own]) checkMaterial(part, paths, usages);
+      let isUnloadable = false;
+      try {
+        checkLoadable(own, paths);
+      } catch (error) {
+        if (this.found !== null) throw error; // a reload keeps the previous files
+        // Compatibility (0.6.0): a node starts with such a certificate, which it may never need.
+        isUnloadable = true;
+      }
+      this.found = found;
+      return { ...material, ...(isUnverified && { rejectUnauthorized: false }), ...(isUnloadable && { isUnloadable }) };
     };
     this.credentials = new WatchedFiles(paths, read, logger);
     this.connections = new OpenConnections(this.credentials);
-    this.credentials.onReload = ({ ca }) => this.connections.closeWithdrawn(ca);
+    this.credentials.onReload = ({ ca }) => {
+      this.connections.closeWithdrawn(ca);
+      if (this.warnsOfRefusal) void this.warnOfRefusal();
+    };
+  }
+
+  /** What the certificate must be valid for at the moment. */
+  private requirements(): Requirements {
+    const { hasSeparateClientCa = false, isUnverified = false } = this.settings;
+    const verifiesPeers = !isUnverified && this.hasPeers();
+    const usages: readonly Usage[] = verifiesPeers ? ["server", "client"] : ["server"];
+    return { verifiesPeers, isSignedByCa: verifiesPeers || !hasSeparateClientCa, usages };
+  }
+
+  /**
+   * Logs why the TLS library refuses this node's certificate, now and after each reload. This is no error, because
+   * clients and peers with another library may accept the certificate. Never rejects.
+   */
+  async warnOfRefusal(): Promise<void> {
+    this.warnsOfRefusal = true;
+    const { isSignedByCa, usages } = this.requirements();
+    const { ca, ...own } = this.found ?? {};
+    const material = isSignedByCa && ca !== undefined ? { ca, ...own } : own;
+    try {
+      const { findRefusal } = await import("./trial_handshake.ts");
+      for (const usage of usages) {
+        const refusal = await findRefusal(material, this.settings, usage);
+        if (refusal === null) continue;
+        const fields = { reason: refusal.message, hint: refusal.hint ?? null };
+        return this.logger.log("warn", "proa's clients and peers will refuse this node's certificate", fields);
+      }
+    } catch (error) {
+      reportInternalError("certificate", error);
+    }
   }
 
   listener(protocols?: readonly string[]): Listen {

@@ -2,7 +2,7 @@
  * Mutual TLS between the replicate ports of nodes. A peer must claim the id of a member, and present a server certificate
  * from the cluster's CA for that member's host. Other certificates of the CA give no access to a replicate port.
  */
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
 import { checkServerIdentity, connect, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import { clientOf } from "./client_certificate.ts";
@@ -42,7 +42,9 @@ export class PeerTls {
 
   /** Dials a peer. The socket is connected with the event `secureConnect`, once the peer's certificate was accepted. */
   connect({ host, port }: PeerAddress): Socket {
-    const socket = connect({ host, port, ...this.options.credentials.current(), minVersion: "TLSv1.2" });
+    const material = this.options.credentials.current();
+    if (material.isUnloadable === true) return new Socket().destroy(new Error("unusable certificate"));
+    const socket = connect({ host, port, ...material, minVersion: "TLSv1.2" });
     const track = this.options.connections?.add(socket);
     return socket.once("secureConnect", () => {
       track?.(socket);

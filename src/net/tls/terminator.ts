@@ -3,15 +3,16 @@
  * identifies the client by its certificate. Each new connection uses the current certificates.
  */
 import type { Socket } from "node:net";
-import { createServer, type Server, type TLSSocket } from "node:tls";
+import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
 import type { Logger } from "../../lib/logger.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { onNode } from "../../lib/on_node.ts";
 import { type ClientConnection, PlainClient } from "../http/client_connection.ts";
 import { reportInternalError } from "../http/failure_boundary.ts";
 import { clientOf } from "./client_certificate.ts";
-import type { TlsCredentials, TlsMaterial } from "./credentials.ts";
+import type { ClientMaterial, TlsCredentials, TlsMaterial } from "./credentials.ts";
 import { parseCertificate, usagesIn } from "./inspect.ts";
+import { keyUsageErrorCode, missingDigitalSignature } from "./obstacles.ts";
 import { splitPem, pemOf } from "./pem.ts";
 import { applyRestrictions, type TlsRestrictions } from "./restrictions.ts";
 import type { OpenConnections } from "./open_connections.ts";
@@ -43,6 +44,7 @@ export class TlsTerminator {
   private cachedServer: { readonly material: TlsMaterial; readonly server: Server } | null = null;
   /** Connections whose handshake is in progress, by {@link connectionKey}. */
   private readonly pendingHandshakes = new Map<string, SecureCallback>();
+  private hasWarned = false;
 
   constructor(private readonly options: TlsServerOptions) {}
 
@@ -59,6 +61,8 @@ export class TlsTerminator {
   }
 
   private startHandshake(raw: Socket, done: ConnectionCallback): void {
+    const material = this.options.credentials.current();
+    if (material.isUnloadable === true) return void raw.destroy();
     const key = connectionKey(raw);
     let secure: Socket | null = null;
     const track = this.options.connections?.add(raw);
@@ -75,10 +79,7 @@ export class TlsTerminator {
       // If a client closes right after its handshake, Bun closes `raw` while the TLS socket keeps the descriptor.
       secure?.destroy();
     });
-    (isUnnamed ? this.newServer(this.options.credentials.current(), () => onSecure) : this.server()).emit(
-      "connection",
-      raw,
-    );
+    (isUnnamed ? this.newServer(material, () => onSecure) : this.server(material)).emit("connection", raw);
   }
 
   private takePending(socket: TLSSocket): SecureCallback | undefined {
@@ -95,8 +96,7 @@ export class TlsTerminator {
   }
 
   /** A server that never listens. Accepted connections are passed to it. */
-  private server(): Server {
-    const material = this.options.credentials.current();
+  private server(material: TlsMaterial): Server {
     if (this.cachedServer?.material === material) return this.cachedServer.server;
     try {
       this.cachedServer = { material, server: this.newServer(material, (socket) => this.takePending(socket)) };
@@ -111,8 +111,7 @@ export class TlsTerminator {
   private newServer(material: TlsMaterial, callbackOf: (socket: TLSSocket) => SecureCallback | undefined): Server {
     const { protocols } = this.options;
     const server = createServer({
-      ...material,
-      ...(onNode && material.allowPartialTrustChain === true && { ca: splitPem(material.ca).map(toTrustAnchor) }),
+      ...serverMaterial(material),
       minVersion: "TLSv1.2",
       ...this.options.restrictions?.handshake,
       requestCert: true,
@@ -123,11 +122,26 @@ export class TlsTerminator {
     });
     server.on("secureConnection", (socket) => runGuarded(socket, () => this.onSecure(socket, callbackOf(socket))));
     server.on("tlsClientError", (error, socket) => {
-      this.options.logger.log("debug", "no TLS connection", { reason: errorCode(error) ?? error.message });
+      this.logFailure(errorCode(error) ?? error.message);
       socket.destroy();
     });
     return server;
   }
+
+  /** Anyone can cause a failure, so only the first of those that a response cannot explain is a warning. */
+  private logFailure(code: string): void {
+    const { logger } = this.options;
+    if (code !== keyUsageErrorCode || this.hasWarned) return logger.log("debug", "no TLS connection", { reason: code });
+    this.hasWarned = true;
+    const { reason, hint } = missingDigitalSignature;
+    logger.log("warn", "no TLS connection", { reason: `the certificate of a client or peer ${reason}`, hint });
+  }
+}
+
+/** The options with which a server presents and trusts `material`. */
+export function serverMaterial(material: ClientMaterial): TlsOptions {
+  const { ca = "", allowPartialTrustChain = false } = material;
+  return onNode && allowPartialTrustChain ? { ...material, ca: splitPem(ca).map(toTrustAnchor) } : material;
 }
 
 /** OpenSSL's trust settings in DER: a list of trusted usages that holds only `clientAuth`. */

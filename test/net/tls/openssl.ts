@@ -14,12 +14,27 @@ export interface Issued {
   readonly key: string;
 }
 
+export interface Peculiarities {
+  readonly commonName?: string;
+  /** The arguments of `-newkey`. */
+  readonly newKey?: string;
+  /** Further options of `openssl req`. */
+  readonly options?: readonly string[];
+}
+
 /** Writes `NAME.crt` and `NAME.key`. The certificate is self-signed if `issuer` is null. */
-export function issue(directory: string, name: string, issuer: Issued | null, extensions: readonly string[]): Issued {
+export function issue(
+  directory: string,
+  name: string,
+  issuer: Issued | null,
+  extensions: readonly string[],
+  { commonName = name, newKey = "ec -pkeyopt ec_paramgen_curve:P-256", options = [] }: Peculiarities = {},
+): Issued {
   const files = { cert: join(directory, `${name}.crt`), key: join(directory, `${name}.key`) };
   const args = [
-    ..."req -x509 -config /dev/null -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes".split(" "),
-    ...["-subj", `/CN=${name}`, "-keyout", files.key, "-out", files.cert],
+    ...`req -x509 -config /dev/null -newkey ${newKey} -nodes`.split(" "),
+    ...options,
+    ...["-subj", `/CN=${commonName}`, "-keyout", files.key, "-out", files.cert],
     ...(issuer === null ? [] : ["-CA", issuer.cert, "-CAkey", issuer.key]),
     ...["subjectKeyIdentifier=hash", ...extensions].flatMap((extension) => ["-addext", extension]),
   ];
