@@ -78,9 +78,7 @@ export function pemOf({ label, base64, headers = [] }: Block): string {
 function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
   const derLabel = labelOfDer(Buffer.from(bytes));
   if (derLabel !== null) return [{ label: derLabel, base64: Buffer.from(bytes).toString("base64") }];
-  const decoded = decodeText(bytes);
-  if (!decoded.ok) throw tlsError(`Cannot use ${path}: ${decoded.reason}`, { hint: hintFor("", path) });
-  const text = pemTextOf(decoded.text);
+  const text = pemTextOf(textOf(path, bytes));
   const found = text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([^]*?)-----END \1-----/g);
   const blocks = [...found].map(([, label = "", content = ""]) => blockOf(label, content));
   const isTruncated = blocks.length === 0 && text.includes("-----BEGIN ");
@@ -89,6 +87,15 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
       hint: "copy all of it, with the line that begins with -----END",
     });
   return blocks;
+}
+
+/** The blocks are ASCII, so the code page of the text around them does not matter. */
+function textOf(path: string, bytes: Uint8Array): string {
+  const decoded = decodeText(bytes);
+  if (decoded.ok) return decoded.text;
+  const text = Buffer.from(bytes).toString("latin1");
+  if (text.includes("-----BEGIN ") && !text.includes("\0")) return text;
+  throw tlsError(`Cannot use ${path}: ${decoded.reason}`, { hint: hintFor("", path) });
 }
 
 function pemTextOf(stored: string): string {
