@@ -83,7 +83,7 @@ async function validationErrorOf(
     const { certificates, keys } = readPemFile(path);
     const hasKey = found.key !== null || keys.length > 0;
     const paths = isCa ? { ca: path, cert: null, key: null } : { ...found, cert: hasKey ? path : null };
-    const material = readMaterial(paths);
+    const material = readMaterial(paths, isCa ? [] : (usages ?? []));
     checkMaterial(material, paths, []);
     if (isCa) return null;
     if (hasKey) return await refusalFor(usages, (usage) => findRefusal(material, paths, usage));

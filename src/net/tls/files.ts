@@ -4,9 +4,11 @@
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import type { Usage } from "./certificate_fields.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { parsePem, type PemFile, readPemFile, tlsError } from "./pem.ts";
 import { trustOnly } from "./trust.ts";
+import { casFor, withoutTrustSettings } from "./trust_settings.ts";
 import { orNull } from "../../lib/system_errors.ts";
 
 type Part = "ca" | "cert" | "key";
@@ -47,9 +49,10 @@ export function onlyCa({ ca, inline }: TlsPaths): TlsPaths {
 
 /**
  * Reads the files of `paths`, which must be complete. The key may be in the certificate's file. Certificates are not
- * parsed, which would take longer than a whole request; see checks.ts. Throws TLS_FAILED.
+ * parsed, which would take longer than a whole request; see checks.ts. `verified` are the usages of the certificates
+ * that the CAs must verify. Throws TLS_FAILED.
  */
-export function readMaterial(paths: TlsPaths): ClientMaterial {
+export function readMaterial(paths: TlsPaths, verified: readonly Usage[] = ["server"]): ClientMaterial {
   const { ca, cert, key } = sourceNames(paths);
   const read = (part: Part, name: string): PemFile =>
     paths[part] === null ? parsePem(Buffer.from(paths.inline?.[part] ?? ""), name) : readPemFile(name);
@@ -58,18 +61,18 @@ export function readMaterial(paths: TlsPaths): ClientMaterial {
       hint: "specify the certificate with --cert",
     });
   return {
-    ...(ca === null ? {} : trustOnly(certificatesIn(read("ca", ca), ca, "--ca"))),
+    ...(ca === null ? {} : trustOnly(casFor(verified, certificatesIn(read("ca", ca), ca, "--ca"), ca).join(""))),
     ...(cert === null
       ? {}
       : {
-          cert: certificatesIn(read("cert", cert), cert, "--cert"),
+          cert: certificatesIn(read("cert", cert), cert, "--cert").map(withoutTrustSettings).join(""),
           key: keyIn(key === null ? read("cert", cert) : read("key", key), key ?? cert, cert),
         }),
   };
 }
 
-function certificatesIn({ certificates }: PemFile, path: string, option: string): string {
-  if (certificates.length > 0) return certificates.join("");
+function certificatesIn({ certificates }: PemFile, path: string, option: string): readonly string[] {
+  if (certificates.length > 0) return certificates;
   throw tlsError(`Cannot use ${path} for ${option}: it holds a key and no certificate`, {
     hint: "pass the key with --key",
   });

@@ -63,7 +63,7 @@ export class NodeTls {
     this.logger = logger;
     const read = (): TlsMaterial => {
       const { verifiesPeers, isSignedByCa, usages } = this.requirements();
-      const found = readMaterial(paths);
+      const found = readMaterial(paths, isSignedByCa ? ["server", "client"] : ["client"]);
       const material = requireCompleteMaterial(found, verifiesPeers || settings.clientCertificates === "required");
       const { ca = "", ...own } = found;
       for (const part of isSignedByCa ? [found] : [{ ca }, own]) checkMaterial(part, paths, usages);

@@ -1,12 +1,13 @@
 /** Certificates that other programs accept and the TLS library refuses: every message names the cause. */
 import { describe, expect, test } from "bun:test";
-import { copyFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Logger, silentLogger } from "../../../src/lib/logger.ts";
 import { NodeTls } from "../../../src/net/tls/node_tls.ts";
 import { secureNode } from "../../../src/server/secure_node.ts";
 import { proa } from "../../cli/in_process.ts";
 import { withSingleNode } from "../../cluster/single_node.ts";
+import { execFileSync } from "../../helpers/child_process.ts";
 import { freePort } from "../../helpers/free_port.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { leftOut } from "../../helpers/tools.ts";
@@ -178,6 +179,31 @@ describe.skipIf(lacksOpenssl !== null)(`unusual certificates${leftOut(lacksOpens
       ];
       for (const files of similar)
         expect([files.cert, await show(files), await showWithoutKey(files)]).toEqual([files.cert, "0 ", "0 "]);
+    }));
+
+  test("a TRUSTED CERTIFICATE counts as a CA only for the usages that it is trusted for", () =>
+    inTempDirectory(async (directory) => {
+      const files = leafOf(caIn(directory), both);
+      const withSettings = (settings: string, from = files.ca): string => {
+        const path = join(directory, `trusted${++count}.pem`);
+        execFileSync("openssl", ["x509", "-in", from, "-out", path, "-trustout", ...settings.split(" ")]);
+        return path;
+      };
+      const forAll = { ...files, ca: withSettings("-addtrust anyExtendedKeyUsage -addreject codeSigning") };
+      const forServers = {
+        ...files,
+        ca: withSettings("-addtrust serverAuth"),
+        cert: withSettings("-setalias a", files.cert),
+      };
+      expect(await put(forAll, forServers)).toBe("0 ");
+      expect(() => new NodeTls(settingsOf(forServers), silentLogger)).toThrow(
+        "not trusted for serverAuth and clientAuth",
+      );
+      for (const settings of ["-addreject serverAuth", "-addtrust clientAuth"])
+        expectRefusal(await put(files, { ...files, ca: withSettings(settings) }), "not trusted for serverAuth");
+      const bundle = withSettings("-addreject serverAuth");
+      appendFileSync(bundle, readFileSync(issue(directory, "Other", null, asAuthority).cert));
+      expectRefusal(await put(files, { ...files, ca: bundle }), "contains Other");
     }));
 
   test("a wrong host is named as such, also below an intermediate CA", () =>
