@@ -3,6 +3,7 @@ import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders }
 import { connect as connectPlain, isIP, type Socket } from "node:net";
 import { unescape } from "node:querystring";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
+import { hostError } from "../../src/net/tls/host_match.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { grpcCodes, MessageReader, prefixBytes } from "../../src/net/http2/mod.ts";
 
@@ -87,7 +88,14 @@ export class GrpcClient {
         tls === undefined
           ? connectPlain({ host, port, noDelay: true }, ready)
           : connectTls(
-              { ...(isIP(host) === 0 && { servername: host }), ...tls, host, port, ALPNProtocols: ["h2"] },
+              {
+                ...(isIP(host) === 0 && { servername: host }),
+                checkServerIdentity: hostError,
+                ...tls,
+                host,
+                port,
+                ALPNProtocols: ["h2"],
+              },
               ready,
             );
       socket.once("error", failed);

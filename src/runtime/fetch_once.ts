@@ -46,7 +46,7 @@ async function fetchByNode(
   const target = tls === null ? url : withTls(url);
   const { Readable } = await import("node:stream");
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const secure = tls === null ? {} : connectionOptions(tls);
+    const secure = tls === null ? {} : connectionOptions(tls, target);
     const agent = new Agent(withoutProxy);
     const outgoing = request(target, { ...secure, ...pinnedOnNode(address), method, headers, signal, agent }, resolve);
     outgoing.on("error", reject);

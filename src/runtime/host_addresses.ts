@@ -1,6 +1,7 @@
 /** Lists the addresses of a host name, and directs a connection to one of them. */
 import type { LookupFunction } from "node:net";
 import type { ClientMaterial } from "../net/tls/credentials.ts";
+import { materialForHost } from "./secure_context.ts";
 
 declare const Deno: { permissions: { querySync(permission: { name: "net" }): { readonly state: string } } };
 
@@ -31,11 +32,12 @@ interface BunConnection {
 
 /** The URL and the options with which Bun's `fetch` and WebSocket connect to `address`, if there is one. */
 export function pinnedOnBun({ url, headers, tls }: BunConnection, address: string | undefined): [string, object] {
-  if (address === undefined) return [url, { headers, ...(tls !== null && { tls: { ...tls } }) }];
+  const secure = tls && materialForHost(tls, url);
+  if (address === undefined) return [url, { headers, ...(secure !== null && { tls: { ...secure } }) }];
   const { host, hostname } = new URL(url);
   const serverName = hostname.replace(/\.$/, "");
   return [
     url.replace(/(?<=:\/\/)[^:/]+/, address.includes(":") ? `[${address}]` : address),
-    { headers: { ...headers, Host: host }, ...(tls !== null && { tls: { ...tls, serverName } }) },
+    { headers: { ...headers, Host: host }, ...(secure !== null && { tls: { ...secure, serverName } }) },
   ];
 }

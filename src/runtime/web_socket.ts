@@ -42,7 +42,7 @@ export function openWebSocket(
   // The adapter implements what a client uses. Its package reads environment variables when it is loaded.
   if (onNode || (tls !== null && deno?.permissions.querySync({ name: "env" }).state === "granted"))
     return new NodeWebSocket(url, {
-      ...(tls !== null && connectionOptions(tls)),
+      ...(tls !== null && connectionOptions(tls, url)),
       ...pinnedOnNode(address),
       headers,
     }) as unknown as WebSocket;

@@ -1,6 +1,5 @@
 /** Sets up a node's TLS: one set of certificates for both ports and for its requests to other nodes. */
 import { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
 import { type ServiceTls, tlsHeader } from "../service/access/tls.ts";
 import { probe } from "../client/http/exchange.ts";
 import { plainHttp } from "../client/security.ts";
@@ -9,6 +8,7 @@ import { NodeTls, type NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { PeerTls } from "../net/tls/peer_tls.ts";
 import type { CertificatePolicy } from "./managed/certificate_policy.ts";
 import type { ClientMaterial, TlsCredentials, TlsMaterial } from "../net/tls/credentials.ts";
+import { hostError } from "../net/tls/host_match.ts";
 import { readPemFile } from "../net/tls/pem.ts";
 import { verifiedCertificateOf } from "../net/tls/explain.ts";
 import { x509Cryptography } from "../service/join/cryptography.ts";
@@ -141,5 +141,5 @@ class PeerSecurity {
 export function isValidForHost(tls: NodeTlsSettings, host: string): boolean {
   if (tls.isUnverified === true) return true;
   const certificate = new X509Certificate(readPemFile(tls.cert ?? "").certificates[0] ?? "");
-  return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
+  return hostError(host, certificate.toLegacyObject()) === undefined;
 }

@@ -14,7 +14,12 @@ export function fieldsOf(der: Uint8Array): Readonly<Record<Field, DerValue | und
 }
 
 /** The DER content of object identifiers, in hexadecimal. */
-const extensionIds = { keyUsage: "551d0f", nameConstraints: "551d1e", extendedKeyUsage: "551d25" };
+const extensionIds = {
+  keyUsage: "551d0f",
+  alternativeNames: "551d11",
+  nameConstraints: "551d1e",
+  extendedKeyUsage: "551d25",
+};
 
 /** The value of an extension; undefined if the certificate does not have it. */
 export function extensionIn(der: Uint8Array, name: keyof typeof extensionIds): DerValue | undefined {
@@ -22,6 +27,14 @@ export function extensionIn(der: Uint8Array, name: keyof typeof extensionIds): D
     .map(childrenOf)
     .find(([id]) => hexOf(id) === extensionIds[name]);
   return childrenOf(extension?.at(-1))[0];
+}
+
+const dnsNameTag = 0x82;
+
+/** The DNS names among the children of `parent`, in lower case. */
+export function dnsNamesIn(parent: DerValue | undefined): readonly string[] {
+  const names = childrenOf(parent).filter(({ tag }) => tag === dnsNameTag);
+  return names.map(({ content }) => content.toString("latin1").toLowerCase());
 }
 
 export function hexOf(value: DerValue | undefined): string {

@@ -1,12 +1,13 @@
 /** Diagnoses a failed TLS connection. Checks the local files first, and then the server's certificate. */
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
+import { connect, type TLSSocket } from "node:tls";
 import { asProaError, proa, ProaError } from "../../lib/errors.ts";
 import { checkLoadable, checkMaterial, issuerMismatch, issuersOf, invalidityOf, obstacleError } from "./checks.ts";
 import { presentedIssuers } from "./client_certificate.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
+import { hostError } from "./host_match.ts";
 import { certificateDetails, parseCertificate, parseCertificates } from "./inspect.ts";
 import { isMemberName } from "./member_certificate.ts";
 import {
@@ -128,7 +129,7 @@ function probeServer(
         host: to.host,
         certificate: parseCertificate(peer.raw, to.host),
         intermediates: presentedIssuers(peer),
-        identityError: checkServerIdentity(to.host, peer),
+        identityError: hostError(to.host, peer),
         chainError: socket.authorized ? null : String(socket.authorizationError),
       };
       if (expectsAlert) socket.resume().end(); // in TLS 1.3, the alert follows the handshake

@@ -3,9 +3,9 @@
  * library reports most of them as UNSPECIFIED or INVALID_PURPOSE. These rules only explain: they decide no connection.
  */
 import type { X509Certificate } from "node:crypto";
-import { extensionIn, fieldsOf, hexOf, type Usage, usagesInList } from "./certificate_fields.ts";
+import { dnsNamesIn, extensionIn, fieldsOf, hexOf, type Usage, usagesInList } from "./certificate_fields.ts";
 import { childrenOf, type DerValue } from "./der.ts";
-import { alternativeNamesOf, certificateDetails, hasSignatureOf } from "./inspect.ts";
+import { certificateDetails, hasSignatureOf } from "./inspect.ts";
 import { commonNamesOf } from "./names.ts";
 
 export interface Obstacle {
@@ -91,15 +91,15 @@ function subjectObstacle(leaf: X509Certificate): Obstacle | null {
 const hostLike = /^(?:\*\.)?[\w:][\w:-]*(?:\.[\w:][\w:-]*)*\.?$/;
 /** Next to a subjectAltName, only a common name like this counts. */
 const domainLike = /^(?!.*(?:-\.|-$))\w[\w-]*(?:\.\w[\w-]*)+$/;
-const tags = { permitted: 0xa0, excluded: 0xa1, dnsName: 0x82 };
+const tags = { permitted: 0xa0, excluded: 0xa1 };
 
 /** Without a DNS name in a certificate, clients match a host against its common name, so the constraints cover that. */
 function constraintObstacle(leaf: X509Certificate, ca: X509Certificate): Obstacle | null {
   const constraints = extensionIn(ca.raw, "nameConstraints");
   if (constraints === undefined) return null;
   const ofCa = `the name constraints of ${certificateDetails(ca).name}`;
-  const names = alternativeNamesOf(leaf.subjectAltName ?? "");
-  const hosts = names.filter((name) => name.startsWith("DNS:")).map((name) => name.slice("DNS:".length));
+  const names = extensionIn(leaf.raw, "alternativeNames");
+  const hosts = dnsNamesIn(names);
   const outside = hosts.find((host) => !permits(constraints, host));
   if (outside !== undefined)
     return {
@@ -109,7 +109,7 @@ function constraintObstacle(leaf: X509Certificate, ca: X509Certificate): Obstacl
   const commonNames = commonNamesOf(fieldsOf(leaf.raw).subject);
   if (hosts.length > 0 || !commonNames.some((name) => hostLike.test(name))) return null;
   const hint = "reissue the certificate with a subjectAltName that includes a DNS name which the CA permits";
-  if (names.length === 0) return { reason: `has no subjectAltName, which ${ofCa} require`, hint };
+  if (names === undefined) return { reason: `has no subjectAltName, which ${ofCa} require`, hint };
   if (commonNames.every((name) => !domainLike.test(name) || permits(constraints, name))) return null;
   return {
     reason: `has no DNS name in its subjectAltName, so its common name counts as a host name, which ${ofCa} do not permit`,
@@ -121,8 +121,8 @@ function constraintObstacle(leaf: X509Certificate, ca: X509Certificate): Obstacl
 function permits(constraints: DerValue, host: string): boolean {
   const domainsIn = (listTag: number): readonly string[] =>
     childrenOf(childrenOf(constraints).find(({ tag }) => tag === listTag))
-      .flatMap((subtree) => childrenOf(subtree).filter(({ tag }) => tag === tags.dnsName))
-      .map(({ content }) => content.toString("latin1").toLowerCase().replace(/\.$/, ""));
+      .flatMap(dnsNamesIn)
+      .map((domain) => domain.replace(/\.$/, ""));
   const name = host.toLowerCase().replace(/\.$/, "");
   const contains = (domain: string): boolean =>
     domain === "" || name === domain || name.endsWith(domain.startsWith(".") ? domain : `.${domain}`);

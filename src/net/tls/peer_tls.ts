@@ -3,11 +3,12 @@
  * from the cluster's CA for that member's host. Other certificates of the CA give no access to a replicate port.
  */
 import { Socket } from "node:net";
-import { checkServerIdentity, connect, TLSSocket } from "node:tls";
+import { connect, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import { clientOf } from "./client_certificate.ts";
 import type { TlsPaths } from "./credentials.ts";
 import { explainFailure } from "./explain.ts";
+import { hostError } from "./host_match.ts";
 import { hasAlternativeName } from "./restrictions.ts";
 import { handshakeTimeoutMs, TlsTerminator, type ConnectionCallback, type TlsServerOptions } from "./terminator.ts";
 
@@ -44,7 +45,7 @@ export class PeerTls {
   connect({ host, port }: PeerAddress): Socket {
     const material = this.options.credentials.current();
     if (material.isUnloadable === true) return new Socket().destroy(new Error("unusable certificate"));
-    const socket = connect({ host, port, ...material, minVersion: "TLSv1.2" });
+    const socket = connect({ host, port, ...material, checkServerIdentity: hostError, minVersion: "TLSv1.2" });
     const track = this.options.connections?.add(socket);
     return socket.once("secureConnect", () => {
       track?.(socket);
@@ -74,7 +75,7 @@ export class PeerTls {
     if (address === undefined) return `it claims to be node ${id}, which this node does not know as a member`;
     const presented = socket.getPeerCertificate();
     const isValid = this.namedByCommonName.has(endpointOf(address))
-      ? checkServerIdentity(address.host, presented) === undefined
+      ? hostError(address.host, presented) === undefined
       : hasAlternativeName(presented, address.host);
     if (!isValid) return `it claims to be node ${id}, but its certificate does not name ${address.host}`;
     return this.verifyMember(socket, id);

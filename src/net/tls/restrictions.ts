@@ -1,6 +1,7 @@
 /** Optional restrictions on the TLS connections that a listener accepts, beyond a certificate from a trusted CA. */
-import { checkServerIdentity, type PeerCertificate, type TlsOptions, type TLSSocket } from "node:tls";
+import type { PeerCertificate, TlsOptions, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
+import { hostError } from "./host_match.ts";
 
 export interface TlsRestrictions {
   readonly handshake: Pick<TlsOptions, "minVersion" | "maxVersion" | "ciphers">;
@@ -47,7 +48,7 @@ function findViolation(
   return checkRevocation?.(certificate) ?? null;
 }
 
-/** Whether an alternative name of the certificate matches `host`. `checkServerIdentity` also tries the common name. */
+/** Whether an alternative name of the certificate matches `host`. `hostError` also tries the common name. */
 export function hasAlternativeName(presented: PeerCertificate, host: string): boolean {
-  return checkServerIdentity(host, { ...presented, subject: { ...presented.subject, CN: "" } }) === undefined;
+  return hostError(host, { ...presented, subject: { ...presented.subject, CN: "" } }) === undefined;
 }
