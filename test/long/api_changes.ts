@@ -45,6 +45,11 @@ function under(path: string, changes: readonly string[]): readonly string[] {
   return changes.map((change) => path + change);
 }
 
+/** A field of another type counts twice, because it is often the tag of another member of a union. */
+function distanceOf(changes: readonly string[]): number {
+  return changes.length + changes.filter((change) => change.includes(" became ")).length;
+}
+
 class Comparison {
   private readonly checker: ts.TypeChecker;
   private readonly results = new Map<ts.Type, Map<ts.Type, Partial<Record<Origin, readonly string[]>>>>();
@@ -102,7 +107,7 @@ class Comparison {
       if (attempts.some((changes) => changes.length === 0)) return [];
       const [closest] = attempts
         .filter((changes) => !changes[0].startsWith(":"))
-        .toSorted((a, b) => a.length - b.length);
+        .toSorted((a, b) => distanceOf(a) - distanceOf(b));
       return closest ?? `: no longer includes ${this.text(member)}`;
     });
     if (origin !== "library" || lost.length > 0) return lost;
@@ -137,8 +142,11 @@ class Comparison {
       return under(`[${this.text(keyType)}]`, other ? this.types(type, other.type, origin) : [": was removed"]);
     });
     const isRequired = (field?: ts.Symbol): boolean => field !== undefined && !(field.flags & ts.SymbolFlags.Optional);
-    const required =
-      origin === "caller" ? [...after].filter(([key, field]) => isRequired(field) && !isRequired(before.get(key))) : [];
+    // A test double builds any exported type, except a class with private members.
+    const canBeBuilt = origin !== "library" && checker.getPropertiesOfType(old).every(isPublic);
+    const required = canBeBuilt
+      ? [...after].filter(([key, field]) => isRequired(field) && !isRequired(before.get(key)))
+      : [];
     return [...changed, ...indexed, ...required.map(([, field]) => `.${field.name}: is now required`)];
   }
 
@@ -156,10 +164,15 @@ class Comparison {
 
   private signature(old: ts.Signature, now: ts.Signature, origin: Origin): readonly string[] {
     const { checker } = this;
+    // The compiler lets a program's method take a narrower argument than its type declares, but not a program's function.
+    const isFunction = now.declaration !== undefined && ts.isFunctionTypeNode(now.declaration);
+    const origins: readonly Origin[] = origin === "either" && isFunction ? ["either", "library"] : [opposite[origin]];
     const changed = old.parameters.flatMap((parameter, at) => {
       const other = now.parameters[at];
       const changes = other
-        ? this.types(checker.getTypeOfSymbol(parameter), checker.getTypeOfSymbol(other), opposite[origin])
+        ? origins.flatMap((each) =>
+            this.types(checker.getTypeOfSymbol(parameter), checker.getTypeOfSymbol(other), each),
+          )
         : [": was removed"];
       return under(`(${parameter.name})`, changes);
     });

@@ -27,7 +27,7 @@ export async function deploy(client: Client, options: Omit<ApplyOptions, "ifRevi
 }
 `;
 
-/** The released examples compile with the package in `dist/npm`, and no released declaration has disappeared or narrowed. */
+/** The released examples compile with the package in `dist/npm`, and every released type still accepts its released values. */
 export function expectReleasedApi(): Promise<void> {
   const current = declarationPaths(Object.entries(sourceOfEntry), join(root, "dist", "npm"));
   return inBuildDirectory(async (directory) => {

@@ -67,6 +67,9 @@ test("the comparison of declarations reports breaking changes and accepts additi
   inTempDirectory((directory) => {
     const api = `
       export interface Options { limit?: number; mode?: "a" | "b"; keys?: readonly string[] }
+      export interface Result { count?: number; undo(): { done: true }; retry: (delayMs: number) => void }
+      export type Event = { kind: "put" } | { kind: "delete" };
+      export declare class Failure { exit: number }
       export declare class Client {
         private secret;
         get(key: string | Uint8Array, options?: Options): Promise<{ text: string; code: "x" | "y" }>;
@@ -86,8 +89,16 @@ test("the comparison of declarations reports breaking changes and accepts additi
       ["readonly string[]", "string[]", "Options.keys: no longer includes readonly string[]"],
       ["text: string", "text: string | null", "connect().get()<0>.text: may now be null"],
       ["limit?: number;", 'limit?: import("./gone").Limit;', "Options.limit: has a type that cannot be resolved"],
+      ["count?: number;", "count?: number; names: string[];", "Result.names: is now required"],
+      ["count?: number;", "count: number;", "Result.count: is now required"],
+      ["done: true", "done: true; steps: number", "Result.undo().steps: is now required"],
+      ["delayMs: number", "delayMs: number | null", "Result.retry(delayMs): may now be null"],
+      ['kind: "delete"', 'kind: "delete"; author: string', "Event.author: is now required"],
+      ["exit: number", "exit: number; hint(): string", "Failure.hint: is now required"],
+      ["count?: number;", "count?: number; names?: string[];", null],
       ["limit?: number;", "limit?: number | bigint; space?: string;", null],
-      ['"x" | "y"', '"x" | "y" | "z"; more: number', null],
+      ['"x" | "y"', '"x" | "y" | "z"; more?: number', null],
+      ['"x" | "y"', '"x" | "y"; more: number', "Client.get()<0>.more: is now required"],
       ["private secret;", "open(): void;", null],
     ] as const;
     const write = (name: string, text: string): string => {

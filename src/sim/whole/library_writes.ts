@@ -118,7 +118,7 @@ type WithOptions<Name extends string, Option extends string> = Name extends Read
   : Name | `${Name} with ${Option}`;
 
 type DeclaredIn<Owner extends keyof Owners> = {
-  [Key in keyof Owners[Owner]]: Owners[Owner][Key] extends (...parameters: infer Parameters) => unknown
+  [Key in keyof Owners[Owner]]-?: Owners[Owner][Key] extends (...parameters: infer Parameters) => unknown
     ? WithOptions<`${Owner}.${NameOf<Key>}`, OptionsOf<Parameters>>
     : never;
 }[keyof Owners[Owner]];
