@@ -1,5 +1,11 @@
 /** The text that reports a failure, and its exit status. Every failure of every command ends here. */
-import { errorCode, fileErrors, readPermissionHint, writePermissionHint } from "../../src/lib/system_errors.ts";
+import {
+  errorCode,
+  fileErrors,
+  isMissingDenoPermission,
+  readPermissionHint,
+  writePermissionHint,
+} from "../../src/lib/system_errors.ts";
 import { jsonLine } from "./output.ts";
 import { otherPermissionHint } from "./permission_hint.ts";
 import type { Command } from "../parser/command.ts";
@@ -17,7 +23,9 @@ export interface ErrorReport {
  */
 export function errorReport(thrown: unknown, json: boolean): ErrorReport {
   const error =
-    thrown instanceof ProaError ? withExactPermission(thrown) : (fileSystemError(thrown) ?? internalError(thrown));
+    thrown instanceof ProaError
+      ? withExactPermission(thrown)
+      : (denoPermissionError(thrown) ?? fileSystemError(thrown) ?? internalError(thrown));
   if (json) return { text: jsonLine(error.toJSON()), exit: error.exit };
   // Only the leader refuses a change of members, so the endpoints would repeat its reason.
   const hasDetails = error.tried.length > 0 && error.code !== "MEMBERSHIP_REFUSED";
@@ -39,6 +47,15 @@ function withExactPermission(error: ProaError): ProaError {
   if (!isWriting && error.hint !== readPermissionHint) return error;
   const hint = otherPermissionHint(error.cause, { isWriting });
   return hint === null ? error : error.with({ hint });
+}
+
+function denoPermissionError(thrown: unknown): ProaError | null {
+  if (!isMissingDenoPermission(thrown)) return null;
+  return new ProaError("LOCAL_RESOURCE", `Deno has denied a permission: ${thrown.message}`, {
+    hint: "pass that flag to deno run; a node, and a command that starts processes, need --allow-all",
+    applied: "unknown",
+    cause: thrown,
+  });
 }
 
 /** Codes that never indicate a bug. A write that fails with one of them does not report its path. */

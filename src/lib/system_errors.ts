@@ -17,6 +17,11 @@ export function hasCode(error: unknown, code: string): boolean {
   return errorCode(error) === code;
 }
 
+/** Whether Deno has denied an access. The message of such an error names the flag that grants the permission. */
+export function isMissingDenoPermission(error: unknown): error is Error {
+  return isError(error) && error.name === "NotCapable";
+}
+
 /**
  * The result of `work`; null if it fails with one of `codes`. Without `codes`, any system error counts, and so does a
  * missing permission of Deno, which has no code.
@@ -25,7 +30,7 @@ export function orNull<T>(work: () => T, ...codes: readonly string[]): T | null 
   try {
     return work();
   } catch (error) {
-    const code = isError(error) && error.name === "NotCapable" ? error.name : errorCode(error);
+    const code = isMissingDenoPermission(error) ? error.name : errorCode(error);
     if (code === null || (codes.length > 0 && !codes.includes(code))) throw error;
     return null;
   }
