@@ -153,7 +153,8 @@ function lostEndError(directory: string, evidence: string): ProaError {
     `Cannot use the data in ${directory}: the log is older than its notes: ${evidence}`,
     {
       hint: [
-        `${outdatedLogAdvice(directory)}. To give up the newer writes instead, run `,
+        `${outdatedLogAdvice(directory)}. To give up the newer writes instead, as after you have copied an old data ` +
+          "directory over this one, run ",
         proa`node repair --accept-loss --data ${directory}`,
       ],
     },

@@ -116,7 +116,10 @@ test("a single node does not start with a corrupt last write, until that loss is
     for (const value of ["old", acknowledged]) await cluster.client().put("k", value);
     await loseEnd(cluster, 1, "corrupt");
     const refusal = await rejection(cluster.embed(1));
-    expect([refusal.code, refusal.hint]).toEqual(["DATA_CORRUPT", expect.stringContaining("--accept-loss")]);
+    expect([refusal.code, refusal.hint]).toEqual([
+      "DATA_CORRUPT",
+      expect.stringMatching(/copied an old data directory.*--accept-loss/),
+    ]);
     await cluster.exits(0, "node repair --accept-loss --data n1 --yes");
     cluster.start(1);
     expect(await valueIn(cluster, "default")).toBe("old");
