@@ -45,6 +45,21 @@ export class ClientLiveness {
     return memory.isAbandoned ? null : result;
   }
 
+  /** If the client may be gone, waits until that is known, and returns true. */
+  async resolveDoubt({ context, doubtMs }: RpcCall): Promise<boolean> {
+    const delayMs = doubtMs?.() ?? 0;
+    if (delayMs === 0 || this.isDisconnected) return false;
+    const { clock } = context.service;
+    await new Promise<void>((resolve) => {
+      const cancel = clock.at(clock.now() + delayMs, resolve);
+      this.wake = () => {
+        cancel();
+        resolve();
+      };
+    });
+    return true;
+  }
+
   /** The next changes in a range after `revision`; null if the client disconnects or the poll times out. */
   async changes(context: EtcdContext, range: KeyRange, revision: number): Promise<ChangesResponse | null> {
     const from = { revision: revision + 1, skip: 0 };

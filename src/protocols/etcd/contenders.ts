@@ -6,6 +6,9 @@
  * its key therefore writes it again, and a deletion applies only to the version that its own call has written. Such a
  * call may also share its key with an earlier call that still waits, so it leaves only if its client cancels it.
  *
+ * A retry can also overtake the cancelled call, which would then write last and delete the retry's key. A call that another
+ * write has overtaken therefore checks its client again, and no call writes an existing key while its client may be gone.
+ *
  * A write of another value may be no call, but a `Proclaim` or a put. A call that leaves then deletes the key unless it is the
  * oldest, and a later call that has brought the other value joins the queue again.
  */
@@ -113,7 +116,7 @@ async function contend(
   const { context } = call;
   const queue = queueOf(contender.name);
   const join = async (): Promise<Joined | null> =>
-    liveness.isDisconnected ? null : enqueue(context, contender, liveness);
+    liveness.isDisconnected ? null : enqueue(call, contender, liveness);
   const waiter = await context.store.queues.run("write", queue, join);
   if (waiter === null) return null;
   const { key, revision: token } = waiter;
@@ -131,13 +134,15 @@ async function contend(
 }
 
 /** Null if the client has disconnected, and this call has written nothing. */
-async function enqueue(context: EtcdContext, contender: Contender, liveness: ClientLiveness): Promise<Joined | null> {
+async function enqueue(call: RpcCall, contender: Contender, liveness: ClientLiveness): Promise<Joined | null> {
+  const { context } = call;
   const { name, value, lease: requested } = contender;
   const { store } = context;
   await ensurePermitted(context, permissionsToContend(name, requested));
   const lease = requested === 0 ? (await grant(context, { TTL: ttl, ID: 0 })).ID : requested;
   const key = keyIn(name, lease.toString(16));
   const put = { key, value: value ?? noBytes, lease: leaseOf(lease) };
+  let isOvertaken = false;
   for (const retry = store.retries(); ; retry()) {
     const created = await store.runOnce((writer) => writePut(writer, { ...put, ifRevision: 0 }));
     if (created.status !== "preconditionFailed") {
@@ -145,17 +150,22 @@ async function enqueue(context: EtcdContext, contender: Contender, liveness: Cli
       return { key, lease, revision, modRevision: revision, isNew: true, value: put.value, hasReplacedValue: false };
     }
     const { state } = await readKey(store, key);
+    const hasWaited = await liveness.resolveDoubt(call);
     if (liveness.isDisconnected) return null; // the key may be that of a retry
-    if (state === null) continue;
-    // Concurrent calls with one lease do not conflict, unless a value must be kept.
+    if (state === null || hasWaited) continue;
+    // A second attempt does not conflict with concurrent calls, unless a value must be kept. The mod revision is not
+    // that of the read, because a busy node may handle that response before a cancellation that came earlier.
     const condition =
-      value === null && state.value.length > 0
-        ? ({ target: "mod_revision", operand: state.modRevision } as const)
+      !isOvertaken || (value === null && state.value.length > 0)
+        ? ({ target: "mod_revision", operand: created.modRevision } as const)
         : ({ target: "create_revision", operand: state.createRevision } as const);
     const newValue = value ?? state.value;
     const then = written(writePut, { ...put, value: newValue, ifRevision: null });
     const rewritten = await runIf(store, [{ key, relation: "=", ...condition }], then);
-    if (rewritten === null) continue;
+    if (rewritten === null) {
+      isOvertaken = true;
+      continue;
+    }
     return {
       key,
       lease,

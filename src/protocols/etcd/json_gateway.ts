@@ -99,8 +99,10 @@ export class JsonGateway {
     );
     if (rpc.purpose !== "probe") await confirmCredentials(call.context); // the message may come long after the headers
     const disconnect: { listener?: () => void } = {};
+    let doubtEndsAt = -Infinity;
+    const doubtMs = (): number => Math.max(0, doubtEndsAt - this.clock.now());
     const responseText = rpc
-      .handle(message, { ...call, onGone: (listener) => (disconnect.listener = listener) })
+      .handle(message, { ...call, onGone: (listener) => (disconnect.listener = listener), doubtMs })
       .then((found) => jsonTextInSlices(rpc.response, found));
     const { listener: onDisconnect } = disconnect;
     if (onDisconnect === undefined) return new ServerResponse(await responseText, { headers: json });
@@ -113,7 +115,8 @@ export class JsonGateway {
     this.openCalls.add(fail);
     void responseText.then(resolve, reject).finally(() => this.openCalls.delete(fail));
     const errorText = (error: unknown): string => errorBody(statusOf(error, call.context.user));
-    return longPollResponse(result, { request, clock: this.clock, onDisconnect, errorText });
+    const onDoubt = (deadline: number): void => void (doubtEndsAt = deadline);
+    return longPollResponse(result, { request, clock: this.clock, onDisconnect, onDoubt, errorText });
   }
 
   private async stream(rpc: StreamRpc, request: ServerRequest, call: StreamCall): Promise<ServerResponse> {

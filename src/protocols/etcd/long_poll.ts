@@ -10,6 +10,8 @@ export interface LongPoll {
   readonly clock: Clock;
   /** Called if the client disconnects before the result. */
   readonly onDisconnect: () => void;
+  /** Called if the client stops sending before the response. By `deadline`, `onDisconnect` has shown whether it is gone. */
+  readonly onDoubt?: (deadline: number) => void;
   /** The body for an error that occurs after the status was sent. */
   readonly errorText: (error: unknown) => string;
 }
@@ -69,13 +71,14 @@ export async function longPollResponse(text: Promise<string | Uint8Array>, poll:
   return new ServerResponse(body, { headers: { ...headers, "transfer-encoding": "chunked" } });
 }
 
-function settlesEarly(result: Promise<unknown>, { request, clock }: LongPoll): Promise<boolean> {
+function settlesEarly(result: Promise<unknown>, { request, clock, onDoubt }: LongPoll): Promise<boolean> {
   return new Promise((resolve) => {
     const startedAt = clock.now();
     let cancel = clock.at(startedAt + silenceMsMax, () => resolve(false));
     request.onEnd?.(() => {
       cancel();
       cancel = clock.at(startedAt + halfClosedDelayMs, () => resolve(false));
+      onDoubt?.(clock.now() + halfClosedDelayMs + 2 * probeMs);
     });
     const settled = (): void => {
       cancel();

@@ -32,6 +32,8 @@ export interface RpcCall {
   readonly metadata: (name: string) => string | null;
   /** Called at most once, if the client cancels or disconnects before the call ends. */
   readonly onGone: (listener: () => void) => void;
+  /** How much longer it may take to find out whether the client is gone; otherwise 0. Only the gateway has this. Milliseconds. */
+  readonly doubtMs?: () => number;
   /** Responds with a message in protobuf form, in place of the handler's result. Only unary gRPC calls have this. */
   readonly respondFrom?: (source: MessageSource) => void;
 }

@@ -217,6 +217,63 @@ test("a cancelled call that is still on its way does not touch the key of its re
     expect(text((await retry).key)).toBe("job/2");
   }));
 
+for (const method of ["Lock/Lock", "Election/Campaign"] as const)
+  test.each(["write", "read"])(
+    `a retry of ${method} keeps its place if it overtakes the %s of the cancelled call`,
+    (step) =>
+      withEtcdCluster(async (_, { clients, cluster, leader, follower, world, newSession }) => {
+        const other = clients[leader.id - 1];
+        const request = { name: bytes("job"), lease: await grant(other, 2), value: bytes("") };
+        const link = { from: follower.id, to: leader.id };
+        await lock(other, await grant(other, 1));
+        await other.invoke("KV/Put", { key: bytes("job/2"), lease: 2 }); // left by an earlier call
+        cluster.cut([link]); // holds the follower's reads, but not the writes that it forwards
+        const call = newSession().open(follower, method, Infinity, { onMessage() {}, onEnd() {} });
+        call.send(request);
+        await world.sleep(50);
+        const releaseWrites = world.sockets.blocked.add([link]);
+        const finishRead = async (): Promise<void> => {
+          cluster.heal();
+          await world.sleep(300);
+        };
+        if (step === "write") await finishRead();
+        const retry = other.invoke(method, request).then(() => "granted", String);
+        await world.sleep(50);
+        // A busy node may handle the response to the read before the cancellation.
+        if (step === "read") await finishRead();
+        call.cancel();
+        await world.sleep(50);
+        releaseWrites();
+        await world.sleep(1000);
+        await other.invoke("Lock/Unlock", { key: bytes("job/1") });
+        expect([await retry, await queued(other)]).toEqual(["granted", "job/2="]);
+      }),
+  );
+
+test.each([true, false])(
+  "a gateway call whose client has stopped sending leaves a waiting key alone; gone: %p",
+  (isGone) =>
+    withEtcdCluster(async (client, { follower, world }) => {
+      await lock(client, await grant(client, 1));
+      const retry = lock(client, await grant(client, 2)).then(({ key }) => text(key), String);
+      await until(() => follower.service.context.watches.count === 1);
+      const request = {
+        method: "POST",
+        url: "http://proa/v3/lock/lock",
+        headers: new Headers({ host: `n${follower.id}:3` }),
+        body: new Response(JSON.stringify({ name: btoa("job"), lease: 2 })).body,
+        client: { address: "", isEncrypted: false, certificate: null, certificateError: null },
+        onEnd: (listener) => listener(),
+      };
+      const { body } = await world.wholeNodeOf(follower).process.ports.get(3).options.fetch(request);
+      if (isGone) await body.cancel();
+      await world.sleep(100);
+      await client.invoke("Lock/Unlock", { key: bytes("job/1") });
+      expect(await retry).toBe("job/2");
+      if (!isGone) expect(await new Response(body).json()).toMatchObject({ key: btoa("job/2") });
+    }),
+);
+
 test("a holder keeps its lock if it calls again and cancels that call, also while the leader dies", () =>
   withEtcdCluster(async (client, { cluster, leader, follower, world, newSession }) => {
     await lock(client, await grant(client, 1));
@@ -255,10 +312,10 @@ for (const ending of ["cancel", "late cancel", "stop"])
       expect([await earlier, await queued(other)]).toEqual(expected);
     }));
 
-test("concurrent calls with one lease do not conflict", () =>
+test("concurrent calls with one lease conflict only once", () =>
   withEtcdCluster(async (client, { leader }) => {
     await lock(client, await grant(client, 1));
     const { last_index: before } = leader.node.status(0);
     await Promise.all(Array.from({ length: 48 }, () => lock(client, 1)));
-    expect(leader.node.status(0).last_index - before).toBeLessThan(48);
+    expect(leader.node.status(0).last_index - before).toBeLessThan(2 * 48);
   }));
