@@ -69,7 +69,8 @@ export async function openClientPorts(
   running.defer(containInternalErrors(logger));
   const { host: hostname, port } = bound.service;
   const { auditLog = "" } = settings;
-  let isUnusedAuditLog = orNull(() => lstatSync(auditLog)) === null; // without /proc, /dev/stdout is a broken link
+  // Without /proc, /dev/stdout is a broken link.
+  let isUnusedAuditLog = auditLog !== "" && orNull(() => lstatSync(auditLog)) === null;
   const audit = auditOf(settings, logger);
   running.defer(async () => {
     await audit?.close();
