@@ -197,7 +197,7 @@ test("an error of the input quotes a value only with --values", () =>
 
 test("an apply warns if its undo exceeds one request", () =>
   withCommands(async ({ node, proa }) => {
-    for (const name of ["a", "b"]) await node.client.put(`app/${name}`, new Uint8Array(4_000_000), { large: true });
+    for (const name of ["a", "b"]) await node.client.put(`app/${name}`, "x".repeat(4_000_000), { large: true });
     expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\nb: 1\n")).toContain("an undo takes several revisions");
     const undo = "proa kv revert --prefix app/ --rev 3 --until 4";
     expect(await proa(`${undo} --dry-run`)).toContain("would take several revisions");
