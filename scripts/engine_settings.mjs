@@ -18,4 +18,6 @@ export const engineSettings = {
   MIMALLOC_ALLOW_THP: "1",
   MIMALLOC_ALLOW_LARGE_OS_PAGES: "1",
   MIMALLOC_PURGE_DELAY: "10000",
+  MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "10000",
+  BUN_JSC_decommitUnusedMarkedBlockPages: "0",
 };
