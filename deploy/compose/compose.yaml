@@ -8,7 +8,7 @@
 name: proa
 
 x-node: &node
-  image: ${PROA_IMAGE:-localhost/proa:0.6.0}
+  image: ${PROA_IMAGE:-localhost/proa:0.7.0}
   command: [node, start, --init, "--join=proa-1,proa-2,proa-3", --data=/data]
   restart: unless-stopped
   stop_grace_period: 30s

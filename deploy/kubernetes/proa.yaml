@@ -76,7 +76,7 @@ spec:
                   matchLabels: { app.kubernetes.io/name: proa }
       containers:
         - name: proa
-          image: localhost/proa:0.6.0
+          image: localhost/proa:0.7.0
           args:
             - node
             - start
