@@ -55,6 +55,7 @@ export function escapeControls(text: string): string {
 }
 
 function hexOfCharacter(character: string): string {
+  if (character.length === 1 && character < "\x80") return hex(character.charCodeAt(0)); // a value may have millions
   return [...utf8.encode(character)].map(hex).join("");
 }
 
