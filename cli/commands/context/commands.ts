@@ -29,7 +29,7 @@ const add = command({
   args: { name: required(newName, "the name of the context") },
   options: {
     use: flag("make it the current context"),
-    replace: flag("replace an existing context of this name; for the same user and cluster, it keeps its space"),
+    replace: flag("replace an existing context of this name"),
   },
   examples: [
     {
@@ -74,7 +74,7 @@ const importFile = command({
   args: { file: required(pathText, "a file from proa context export or its base64, or - for stdin") },
   options: {
     name: option("name", newName, "the name of the context", { defaultText: "the name in the file" }),
-    replace: flag("replace an existing context of this name"),
+    replace: flag("replace an existing context of this name; for the same user and cluster, it keeps its space"),
   },
   examples: [
     { command: "proa context import prod.json", description: "later commands go to this cluster" },
