@@ -21,6 +21,11 @@ test("the packed package depends on no other package, and gives Bun the bundled 
   expect(JSON.stringify(packed.exports).match(/"\.\/(?!dist\/npm\/)[^"]*\.[jt]s"/g)).toBe(null);
 });
 
+test("the packed package states the versions of Node.js that run it, but not those that develop it", () => {
+  expect(packed.engines).toEqual(manifestOf(".").engines);
+  expect(packed).not.toHaveProperty("devEngines");
+});
+
 test("every dependency supports the oldest Node.js that loads it", () => {
   const newer = Object.keys(manifestOf(".").dependencies).filter((name) => {
     const oldest = name === "commander" ? nodeVersions.oldestNode : nodeVersions.oldestClient;
