@@ -6,6 +6,7 @@ import process from "node:process";
 import manifest from "../../package.json" with { type: "json" };
 import list from "../../scripts/licenses/bun.json" with { type: "json" };
 import { thirdPartyNotices } from "../../scripts/package/notices.mjs";
+import { sourceCommand } from "../cli/proa.ts";
 import { hasDeno, moduleProgram, proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -50,9 +51,8 @@ test.skipIf(!hasDeno)("the bundle for Deno prints the licences of proa and of it
 });
 
 test("the sources print where the licences are", async () => {
-  const { status, stdout } = await run(process.execPath, ["cli/bun.ts", "version", "--licenses", "--json"], {
-    cwd: root,
-  });
+  const [program, ...before] = sourceCommand;
+  const { status, stdout } = await run(program, [...before, "version", "--licenses", "--json"]);
   expect([status, JSON.parse(stdout)]).toEqual([0, { licenses: expect.stringMatching(/LICENSE.*node_modules/s) }]);
 });
 
