@@ -12,7 +12,8 @@ import { demoCommands } from "./demo/commands.ts";
 import { doctorCommands } from "./doctor/commands.ts";
 import { etcdCommands } from "./etcd/commands.ts";
 import { kvCommands } from "./kv/commands.ts";
-import { kvStreamCommands } from "./kv/stream_commands.ts";
+import { kvFileCommands } from "./kv/file_commands.ts";
+import { watchCommand } from "./kv/watch_command.ts";
 import { labCommands } from "./lab/commands.ts";
 import { leaseCommands } from "./lease/commands.ts";
 import { leaderCommands } from "./leader/commands.ts";
@@ -34,7 +35,8 @@ import { waitCommands } from "./wait/commands.ts";
 
 export const commands = [
   ...kvCommands,
-  ...kvStreamCommands,
+  watchCommand,
+  ...kvFileCommands,
   ...leaseCommands,
   ...lockCommands,
   ...runCommands,
