@@ -100,3 +100,8 @@ export function escapeInvisible(text: string, escape: (character: string) => str
 export function isTypableKey(text: string): boolean {
   return !hasInvisible(text) && !text.includes("\uFFFD");
 }
+
+/** Whether a prefix such as `app` also covers keys such as `app2/a`. */
+export function lacksSeparator(prefix: string): boolean {
+  return /[\p{L}\p{M}\p{N}]$/u.test(prefix);
+}

@@ -1,6 +1,7 @@
 /** Implements `proa kv apply`: checks the input, and explains why an apply has changed nothing. */
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
+import { rejectEmptyPrefix, rejectUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { err, jsonLine, out, warn } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -10,7 +11,7 @@ import { readInputs, reportOmissions, warnOfReplacements } from "./apply_input.t
 import { reportApply } from "./apply_report.ts";
 import { kvCommand } from "./hints.ts";
 import { dropFormerEntries } from "./import_leases.ts";
-import { prefixBytes, unseparatedPrefix } from "./import_source.ts";
+import { prefixBytes } from "./import_source.ts";
 import { ValueSpool } from "./value_spool.ts";
 import { writeJson, writeText } from "./writers.ts";
 import { applyKeys, type ApplyOutcome } from "../../../src/client/apply/apply.ts";
@@ -36,7 +37,7 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     await Promise.all(layers.map((layer) => dropFormerEntries(client, merged.pairsOf(layer), layer.source.form)))
   ).flat();
   const puts = pairs.flatMap(({ command, dropped }) => (dropped === "lock" ? [] : command));
-  if (puts.length === 0 && !request.allowEmptyInput && !request.yes) {
+  if (puts.length === 0 && !request.allowEmptyInput) {
     const hint = "add --allow-empty-input if that is intended";
     const subject = layers.length > 1 ? "the merged input" : "the input";
     throw usageError("kv apply", `${subject} has no keys, so the apply would delete the whole prefix`, hint);
@@ -68,9 +69,8 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     throw new ProaError("CHECK_FAILED", `${length === 1 ? "1 key differs" : `${length} keys differ`} from the input`);
 }
 
-/** An unset variable must not select every key, so the empty prefix needs its option in scripts too. */
 function checked(typed: RequestOf<"kv apply">): ApplyRequest {
-  const { prefix, yes, dryRun } = typed;
+  const { prefix, dryRun } = typed;
   const files = [...typed.path, ...typed.file];
   if (files.length === 0) throw usageError("kv apply", "give a file or directory; - is stdin");
   if (typed.path.length > 0 && typed.file.length > 0) {
@@ -80,15 +80,8 @@ function checked(typed: RequestOf<"kv apply">): ApplyRequest {
   if (files.indexOf("-") !== files.lastIndexOf("-")) throw usageError("kv apply", "only one input can be stdin");
   if (typeof prefix !== "string")
     throw usageError("kv apply", "--prefix is required", "name the keys that the input replaces, as in --prefix app/");
-  if (prefix === "" && !typed.allowEmptyPrefix && !yes) {
-    const hint = "add --allow-empty-prefix if that is intended";
-    throw usageError("kv apply", "the prefix is empty, so the input would replace every key", hint);
-  }
-  const unseparated = typed.allowUnseparatedPrefix || yes ? null : unseparatedPrefix(prefix);
-  if (unseparated !== null) {
-    const { reason, example, hint } = unseparated;
-    throw usageError("kv apply", `${reason}, so the apply would delete keys such as ${example}`, hint);
-  }
+  rejectEmptyPrefix("kv apply", prefix, typed);
+  rejectUnseparatedPrefix("kv apply", prefix, typed);
   if (typed.exitCode && !dryRun) throw usageError("kv apply", "--exit-code needs --dry-run");
   if (typed.requestId !== undefined && dryRun)
     throw usageError("kv apply", "--request-id and --dry-run are mutually exclusive");

@@ -2,6 +2,7 @@
 import { command, flag, option, optional, overridable, repeatable, rest } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
+import { allowEmptyPrefix, allowUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, requestIdText, text } from "../../parser/values.ts";
 import { message } from "./commands.ts";
@@ -60,10 +61,7 @@ const formatOptions = {
 };
 
 const allowEmptyInput = flag("accept an input without keys, which deletes every key of the prefix");
-const allowUnseparatedPrefix = flag(
-  "accept a prefix such as app, which lacks a final separator and also covers app2/a",
-);
-const allowAll = flag("accept an empty input, an empty prefix, and a prefix without a final separator", "y");
+const yes = flag("accepted for scripts; this command asks no question", "y");
 
 const importKeys = command({
   path: ["kv", "import"],
@@ -85,10 +83,10 @@ const importKeys = command({
     ...formatOptions,
     follow: flag("with the URL of an etcd: keep copying changes until Ctrl-C"),
     delete: flag("delete the keys under --prefix that are not in the input"),
-    allowEmptyPrefix: flag("with --delete: do not ask before replacing every key of the space"),
+    allowEmptyPrefix,
     allowEmptyInput,
     allowUnseparatedPrefix,
-    yes: allowAll,
+    yes,
     ifAbsent: flag("skip keys that exist"),
     dryRun: flag("check the input and show how it differs from the store, without writing"),
   },
@@ -138,10 +136,10 @@ const apply = command({
     message,
     from: overridable(from),
     ...formatOptions,
-    allowEmptyPrefix: flag("accept --prefix '', which makes the whole space equal to the input"),
+    allowEmptyPrefix,
     allowEmptyInput,
     allowUnseparatedPrefix,
-    yes: allowAll,
+    yes,
     requestId: option("id", requestIdText, "repeat the apply with this id, from the message of exit 4"),
   },
   timeLimit: "step",

@@ -1,10 +1,11 @@
 /** Implements `proa kv import` for files and directories. */
 import type { ImportFormat, Source } from "../../import/formats.ts";
 import type { Context } from "../../context.ts";
+import { rejectEmptyPrefix, rejectUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { out } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { confirmEveryKey, printUndo } from "./undo.ts";
+import { printUndo } from "./undo.ts";
 import { badLine, type Pair } from "../../import/pair.ts";
 import { splitAtDuplicates, RepeatedKeys } from "../../import/repeated_keys.ts";
 import { libraryClient } from "../../client/library.ts";
@@ -12,7 +13,6 @@ import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { exitOfCode, ProaError } from "../../../src/lib/errors.ts";
-import { emptyPrefix } from "../../../src/lib/shell_quote.ts";
 import { keyText } from "../../../src/wire/mod.ts";
 import { revertInBatches } from "../../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../../src/client/keys/revert_store.ts";
@@ -35,7 +35,6 @@ import {
   readAll,
   requireChosenNesting,
   underPrefix,
-  unseparatedPrefix,
 } from "./import_source.ts";
 import type { ImportWrites } from "./import_writes.ts";
 import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
@@ -63,16 +62,13 @@ interface Progress {
 export async function importFile(request: ImportRequest, writes: ImportWrites, context: Context): Promise<void> {
   const { prefix } = request;
   if (request.delete && prefix === undefined)
-    throw usageError("kv import", `--delete needs --prefix; ${emptyPrefix} means every key`);
-  const acceptsUnseparated = request.allowUnseparatedPrefix || request.yes;
-  const unseparated = prefix === undefined || acceptsUnseparated ? null : unseparatedPrefix(prefix);
-  if (unseparated !== null) {
-    const { reason, example, hint } = unseparated;
-    if (request.delete && !request.dryRun)
-      throw usageError("kv import", `${reason}, so --delete would include keys such as ${example}`, hint);
-    const rejection = request.delete ? "; with --delete, only a dry run accepts this prefix" : "";
-    context.output.note(`warning: ${reason}, and none is added${rejection}; ${hint}`);
-  }
+    throw usageError(
+      "kv import",
+      "--delete needs --prefix",
+      "name the keys that the input replaces, as in --prefix app/",
+    );
+  rejectEmptyPrefix("kv import", prefix, request);
+  rejectUnseparatedPrefix("kv import", prefix, request);
   const opened = await openSource(request, "import");
   const source = prefix === undefined ? opened : underPrefix(opened, prefixBytes(prefix, "import"));
   if (!request.delete || prefix === undefined) {
@@ -87,7 +83,7 @@ export async function importFile(request: ImportRequest, writes: ImportWrites, c
       throw badLine(line, `--delete needs the complete input, but ${reason}`, hint);
     }
     requireChosenNesting(opened, request, "import");
-    if (input.pairs.length === 0 && !request.allowEmptyInput && !request.yes)
+    if (input.pairs.length === 0 && !request.allowEmptyInput)
       throw usageError(
         "kv import",
         "the input is empty, so --delete would delete the whole prefix",
@@ -168,12 +164,7 @@ async function synchronize(
   writes: ImportWrites,
   context: Context,
 ): Promise<Readonly<Record<"deleted" | "kept", readonly Uint8Array[]>>> {
-  const { pairs, form, prefix, yes } = request;
-  if (prefix === "" && !request.allowEmptyPrefix && !yes) {
-    await confirmEveryKey("Replace every key", context).catch((error: unknown) => {
-      throw error instanceof ProaError ? error.with({ hint: "--allow-empty-prefix skips the question" }) : error;
-    });
-  }
+  const { pairs, form, prefix } = request;
   using client = libraryClient(context);
   const plan = await readPlan(client, request, prefix);
   const progress = await run({ form, titleLines: 0, pairs: () => batchesOf(plan.writes) }, request, writes, context);

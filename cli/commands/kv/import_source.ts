@@ -8,16 +8,13 @@ import { RepeatedKeys } from "../../import/repeated_keys.ts";
 import { sourceOf, type SourceOptions } from "../../import/source.ts";
 import { parseBound } from "../../input/key_encoding.ts";
 import { readTextChunks } from "../../input/text_chunks.ts";
-import { escapeText } from "../../output/escape.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import type { ValueSpool } from "./value_spool.ts";
-import { lacksSeparator } from "../../../src/client/apply/plan.ts";
 import { putOperation } from "../../../src/client/keys/operations.ts";
 import type { Operation } from "../../../src/client/operation.ts";
 import { displayKey } from "../../../src/lib/key_text.ts";
 import { bytesWithoutCredentials } from "../../../src/lib/secrets.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { CommandResult } from "../../../src/wire/mod.ts";
 
 type Verb = "import" | "apply";
@@ -91,16 +88,6 @@ export function underPrefix(source: Source, prefix: Uint8Array): Source {
 
 export function prefixBytes(prefix: string, verb: Verb): Uint8Array {
   return parseBound({ text: prefix, encoding: "text", verb });
-}
-
-/** The parts of the message for a prefix such as `app`, which also covers `app2/a`; null if it ends with a separator. */
-export function unseparatedPrefix(prefix: string): Readonly<Record<"reason" | "example" | "hint", string>> | null {
-  if (!lacksSeparator(prefix)) return null;
-  return {
-    reason: `the prefix ${escapeText(prefix)} does not end with a separator`,
-    example: `${escapeText(prefix)}2/a`,
-    hint: `use --prefix ${quoteWord(`${prefix}/`)}, or add --allow-unseparated-prefix if that is intended`,
-  };
 }
 
 /** Before keys are deleted: the two readings of nested JSON give different keys. Call it after all pairs were read. */

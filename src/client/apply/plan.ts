@@ -95,11 +95,6 @@ export async function planApply(
   return plan;
 }
 
-/** Whether a prefix such as `app` also covers keys such as `app2/a`. */
-export function lacksSeparator(prefix: string): boolean {
-  return /[\p{L}\p{N}]$/u.test(prefix);
-}
-
 /** Whether an apply writes or deletes such a key. */
 export function isManaged(item: Pick<KeyValue, "key" | "lease">): boolean {
   return !isProtected("apply", item);

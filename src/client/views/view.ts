@@ -17,7 +17,6 @@ import {
   type HotfixOptions,
   membersOf,
 } from "../apply/from_object.ts";
-import { lacksSeparator } from "../apply/plan.ts";
 import { invalidCall } from "../outcomes.ts";
 import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf, type KeyStamps, type KeyValue } from "../keys/key_value.ts";
