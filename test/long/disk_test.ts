@@ -239,7 +239,7 @@ test("a node with few descriptors uses many segments, and leaves foreign files a
       symlinkSync("nowhere", join(folder, "link"));
       cluster.start(1);
       await expectValues(client, keys, 270_000);
-      await client.deleteRange({ prefix: "" });
+      await client.deleteRange({});
       await putAll(client, Array(40).fill("filler"), 1);
       await client.admin.compact();
       await until("the segments are removed", () => readdirSync(folder).length === foreign.length);

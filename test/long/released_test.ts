@@ -129,7 +129,7 @@ describe.each(Object.keys(samples))("data written by release %s", (commit) => {
     withRestoredNode(samplePath(commit, "store.snapshot"), async ({ client, output }, restored) => {
       expect({ keys: restored.store.keyCount, revision: restored.revision }).toEqual(snapshot);
       expect(keysOf(await output("kv", "export"))[0]).toEqual(keysOf(exported)[0]); // its revisions, too
-      await client.deleteRange({ prefix: "" });
+      await client.deleteRange({});
       await output("kv", "import", "-f", samplePath(commit, "export.jsonl"));
       expect(valuesOf(await output("kv", "export"))).toEqual(valuesOf(exported));
     }));

@@ -35,11 +35,14 @@ export function rangeOf(selection: Selection): KeyRange {
 export function rangeToDelete(selection: Selection): KeyRange {
   checkFields(selection, shape, "selection", noOtherFields);
   const range = rangeOf(selection);
+  if (selection.prefix !== undefined && range.start.length === 0)
+    throw invalidCall("Invalid selection: prefix is empty; to delete every key, pass {}");
   if (selection.prefix !== undefined) return range;
   if ("prefix" in selection && selection.start === undefined && selection.end === undefined)
     throw invalidCall("Invalid selection: prefix is undefined");
-  for (const [name, bound] of Object.entries(selection)) if (name !== "prefix") bytesOf(bound as Bytes, name);
-  if (range.end?.length === 0) throw invalidCall("Invalid selection: end is empty; omit it for an open range");
+  for (const [name, bound] of Object.entries(selection))
+    if (name !== "prefix" && bytesOf(bound as Bytes, name).length === 0)
+      throw invalidCall(`Invalid selection: ${name} is empty; omit it for an open range`);
   return range;
 }
 
