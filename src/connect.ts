@@ -5,8 +5,7 @@
 import process from "node:process";
 import { Client } from "./client/client.ts";
 import type { CallOptions, ConnectOptions, DeleteResult, LeaseOptions, WriteResult } from "./client/calls.ts";
-import { isOtherContext } from "./client/options.ts";
-import { type EnvironmentOptions, optionsFromEnvironment, otherContextTest } from "./client/environment.ts";
+import { type EnvironmentOptions, optionsFromEnvironment } from "./client/environment.ts";
 import { demoServices } from "./demo/demo_services.ts";
 import { demoDirectory, demoTlsPaths } from "./demo/paths.ts";
 import { systemPlatform } from "./runtime/platform.ts";
@@ -103,7 +102,7 @@ export function connect(options: ConnectOptions = {}): Client {
  * the connection file in PROA_CONNECTION or the saved context, a running demo, and the default ports.
  */
 export function connectFromEnv({ env = process.env, ...given }: EnvironmentOptions = {}): Client {
-  const options = { ...optionsFromEnvironment(given, env), [isOtherContext]: otherContextTest(given, env) };
+  const options = optionsFromEnvironment(given, env);
   const demo = options.endpoints === undefined ? demoServices(env) : null;
   if (demo === null) return connect(options);
   const cert = demo.isSecure ? demoTlsPaths(demoDirectory(env) ?? "").cert : null;

@@ -2,6 +2,7 @@
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { ProaError } from "../lib/errors.ts";
 import { type Annotation, annotationOf, messageBytesMax, validateMessage, writeAnnotated } from "../wire/mod.ts";
+import { wrongType } from "./arguments.ts";
 import { oldAnnotationError } from "./call_errors.ts";
 import type { CallOptions, MessageOptions, OperationRunner } from "./calls.ts";
 import { type Operation, operationWith } from "./operation.ts";
@@ -12,9 +13,11 @@ export const asDeployment = Symbol("as deployment");
 
 export type AnnotationOptions = MessageOptions & { readonly [asDeployment]?: boolean };
 
-/** Throws if the message is invalid. A `message` that is no string is a field of the program's own. */
+/** Throws if the message is invalid. */
 export function annotationIn(options: AnnotationOptions): Annotation | null {
-  const message = typeof options.message === "string" && options.message !== "" ? options.message : undefined;
+  const text: unknown = options.message ?? "";
+  if (typeof text !== "string") throw wrongType("message", "a string", text);
+  const message = text === "" ? undefined : text;
   if (message !== undefined) requireValid(validateMessage(message));
   return annotationOf(message, options[asDeployment] === true);
 }

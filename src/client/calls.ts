@@ -64,19 +64,18 @@ export interface CallOptions {
 export interface RepeatOptions {
   /**
    * The `requestId` of an `UnknownOutcomeError`, or a new id (docs/reference/http.md#exactly-once). Calls with the same id and
-   * arguments take effect at most once, and each reports the result. Any other value counts as a field of your own, and is ignored.
+   * arguments take effect at most once, and each reports the result. A value of another form, such as a UUID, is rejected.
    */
-  readonly requestId?: string | number | null | undefined;
+  readonly requestId?: string | null | undefined;
 }
 
 /** The option that says why a write is made. */
 export interface MessageOptions {
   /**
    * A text of up to 512 bytes, such as a commit or a ticket. The history shows it beside the author, to everyone who may read a
-   * key of the revision. Rejects with `UPGRADE_NEEDED` until the cluster is upgraded to 0.7.0. An empty text is no message,
-   * and an object counts as a field of your own.
+   * key of the revision. Rejects with `UPGRADE_NEEDED` until the cluster is upgraded to 0.7.0. An empty text is no message.
    */
-  readonly message?: string | object | null | undefined;
+  readonly message?: string | null | undefined;
 }
 
 /** The options of a read. */

@@ -374,7 +374,7 @@ export class Client {
    * no default timeout; at `timeoutMs`, rejects with WAIT_TIMEOUT.
    */
   async waitFor(condition: WaitCondition, options: CallOptions = {}): Promise<WaitResult> {
-    this.checkOptions("read", options, "waitFor");
+    this.checkOptions("waitFor", options);
     const limits = { signal: options.signal, timeoutMs: checkedTimeout(options.timeoutMs ?? Infinity) };
     const { clock, starts, router } = this;
     return waitFor({ store: this, clock, starts, router, closing: this.closing.signal }, condition, limits);

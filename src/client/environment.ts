@@ -1,11 +1,11 @@
 /** Connection options from the variables and contexts that the CLI uses. */
 import { durationMs } from "../lib/duration.ts";
 import type { ConnectOptions } from "./calls.ts";
-import { givenCredentials, readContexts, withContext, type Variables } from "./contexts.ts";
+import { givenCredentials, withContext, type Variables } from "./contexts.ts";
 import { splitEndpoints } from "../api/endpoints.ts";
 import { invalidCall } from "./outcomes.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
-import { unlessFailed } from "../lib/errors.ts";
+import { contextName } from "./options.ts";
 
 /**
  * The options of `connectFromEnv`. An option that is left out comes from the environment before its default applies.
@@ -49,6 +49,7 @@ export function optionsFromEnvironment(
   };
   return {
     ...options,
+    ...{ [contextName]: settings.context },
     ...(endpoints !== undefined && { endpoints }),
     ...(Object.keys(tls).length > 0 && { tls }),
     ...(token !== undefined && { credentials: { token } }),
@@ -56,20 +57,4 @@ export function optionsFromEnvironment(
     ...(space !== undefined && { space }),
     ...(timeoutMs !== undefined && { timeoutMs }),
   };
-}
-
-/** Tests whether a name is that of a saved context which gives another connection than `given` does. */
-export function otherContextTest(given: Omit<EnvironmentOptions, "env">, env: Variables): (name: string) => boolean {
-  const connectionOf = (options: typeof given): string | null =>
-    unlessFailed(() => {
-      const { endpoints, tls, credentials, space } = optionsFromEnvironment(options, env);
-      return JSON.stringify([endpoints, tls, credentials, space]);
-    });
-  const findOthers = (): ReadonlySet<string> => {
-    const own = connectionOf(given);
-    const saved = [...(unlessFailed(() => readContexts(env).contexts.keys()) ?? [])];
-    return new Set(saved.filter((context) => context !== given.context && connectionOf({ context }) !== own));
-  };
-  let others: ReadonlySet<string> | undefined;
-  return (name) => (others ??= findOthers()).has(name);
 }

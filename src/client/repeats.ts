@@ -3,14 +3,17 @@ import { crc32 } from "../lib/checksum.ts";
 import { keyBytes, parseRequestId, type RequestId } from "../wire/mod.ts";
 import type { RepeatOptions } from "./calls.ts";
 import { type Operation, operationWith } from "./operation.ts";
+import { invalidCall } from "./outcomes.ts";
 
 /** No log reaches this index. A program's own id often begins with a larger number: the time in milliseconds. */
 const indexMax = 1e12;
 
-/** Null if the options have no id. A value of another form is a field of the program's own. */
+/** Null if the options have no id. Throws INVALID_REQUEST for a value of another form, which could not prevent a second write. */
 export function requestIdOf({ requestId }: { readonly requestId?: unknown }): RequestId | null {
+  if (requestId === undefined || requestId === null) return null;
   const id = typeof requestId === "string" ? parseRequestId(requestId) : null;
-  return id !== null && id.born < indexMax ? id : null;
+  if (id !== null && id.born < indexMax) return id;
+  throw invalidCall("Cannot write: requestId is malformed; it is the requestId of an error, or INDEX-NAME");
 }
 
 /** `operation` under the request id of `options`, if they have one. */

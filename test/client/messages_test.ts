@@ -91,20 +91,14 @@ test("each route that writes keys takes a message, and only a reader of the key 
     }
   }));
 
-test("a call rejects an invalid message, and warns if it cannot record one", () =>
+test("a call rejects a message that it cannot record", () =>
   withSingleNode(async ({ client }) => {
-    const { warn } = console;
-    const warnings = [];
-    using _restore = { [Symbol.dispose]: () => (console.warn = warn) };
-    console.warn = (text) => warnings.push(text);
     expect((await rejection(client.delete("k", { message: "é".repeat(257) }))).code).toBe("TOO_LARGE");
-    await client.put("k", "1", { message: { id: 7 } });
-    await client.incr("k", 1, { message: "counted" });
-    expect(await messagesOf(client)).toEqual([undefined, undefined]);
-    await client.oncePer("job", 86_400_000, () => undefined, { message: "ran", wait: false });
-    expect(warnings).toEqual([
-      "proa: the field message is ignored, because it is not a string",
-      "proa: incr ignores the option message",
-      "proa: oncePer ignores the option message",
-    ]);
+    const calls = [
+      () => client.put("k", "1", { message: { id: 7 } }),
+      () => client.incr("k", 1, { message: "counted" }),
+      () => client.oncePer("job", 86_400_000, () => undefined, { message: "ran", wait: false }),
+    ];
+    for (const call of calls) expect((await rejection(call())).message).toContain("message");
+    expect(await messagesOf(client)).toEqual([]);
   }));

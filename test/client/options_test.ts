@@ -15,17 +15,18 @@ const ignore = () => undefined;
 
 /** No value of these changes what a write does to the store, unless the call takes the option. */
 const harmless = {
-  ...{ timeoutMs: 1000, signal: new AbortController().signal, env: {}, context: {}, repeatUnknown: false },
+  ...{ timeoutMs: 1000, signal: new AbortController().signal, repeatUnknown: false },
   ...{ ca: "x", cert: "x", mode: "x", clientCertificates: "x", key: "x", start: 1 },
-  ...{ large: true, allowEmpty: true, allowAnyPrefix: true, consistency: "stale", limit: 1, skip: 1 },
+  ...{ large: true, allowEmpty: true, allowAnyPrefix: true, allowShrink: true, consistency: "stale" },
   ...{ keysOnly: true, times: true, values: true, initial: true, previous: true, progress: true, shared: true },
-  ...{ id: 77, name: "x", holders: 2, value: "x", command: "x", message: "x", atomic: true, asDeployment: true },
+  ...{ id: 77, name: "x", value: "x", command: "x", atomic: true, asDeployment: true },
   ...{ onConnectionChange: ignore, onLevelRaised: ignore, onRenewed: ignore, onWaiting: ignore },
   ...{ onChange: ignore, onInvalid: ignore, onUndoFailed: ignore, recipients: ["x"], recipient: "x" },
 };
+const state = { revision: 2, at: "1h" };
 const scope = {
-  revision: 2,
-  at: "1h",
+  limit: 1,
+  skip: 1,
   search: "x",
   since: "1h",
   after: 2,
@@ -37,18 +38,22 @@ const scope = {
 const effective = {
   ...{ endpoints: ["127.0.0.1:9"], tls: { ca: "x" }, credentials: { token: "x" }, space: "staging" },
   ...{ dryRun: true, plan: true, ifAbsent: true, ifRevision: 1, requestId: "1-a", lease: 1, ttlMs: 5000, wait: false },
-  failOnHotfix: true,
+  ...{ failOnHotfix: true, holders: 2, message: "x", context: "staging", env: {} },
+  ...state,
   ...scope,
 };
 
 /** A call that names its keys has no use for a selection, and only a lock waits. */
-const named = [...Object.keys(scope), "wait"];
+const named = [...Object.keys(scope), "wait", "holders"];
 /** A call that puts no key has no use for a lease. */
-const noPut = [...named, "lease", "ttlMs"];
-const ranged = ["wait", "lease", "ttlMs"];
+const noLease = [...named, "lease", "ttlMs"];
+/** A call that names no key expects no state. */
+const noPut = [...noLease, ...Object.keys(state)];
+const ranged = ["wait", "holders", "lease", "ttlMs"];
 const wholeCluster = [...noPut, "space"];
-const putOptions = ["ifAbsent", "ifRevision", "requestId", "lease", "ttlMs"];
-const applyOptions = ["dryRun", "ifRevision", "requestId", "failOnHotfix"];
+const putOptions = ["ifAbsent", "ifRevision", "requestId", "lease", "ttlMs", "message"];
+const deleteOptions = ["ifRevision", "requestId", "message"];
+const applyOptions = ["dryRun", "ifRevision", "requestId", "failOnHotfix", "message"];
 const locking = Object.keys(scope);
 
 /** For each call: the call, the options that it honours, and the options that cannot affect it. */
@@ -61,24 +66,23 @@ function writesOf({ client, applied, kept, lock, registration }) {
   const ofSpace = (call) => [call, [], noPut];
   return {
     put: [(o) => client.put("k/a", "2", o), putOptions, named],
-    delete: [(o) => client.delete("k/a", o), ["ifRevision", "requestId"], noPut],
-    deleteRange: [(o) => client.deleteRange({ prefix: "k/" }, o), ["requestId"], ranged],
-    // Since 0.1.0, programs pass the options of a lock to the transaction that the lock guards.
-    txn: [(o) => client.txn({ then: [{ put: "k/a", value: "2" }] }, o), ["requestId"], [...named, "ttlMs"]],
-    update: [(o) => client.update("k/a", () => "2", o), [], named],
+    delete: [(o) => client.delete("k/a", o), deleteOptions, noLease],
+    deleteRange: [(o) => client.deleteRange({ prefix: "k/" }, o), ["requestId", "message"], ranged],
+    txn: [(o) => client.txn({ then: [{ put: "k/a", value: "2" }] }, o), ["requestId", "message"], named],
+    update: [(o) => client.update("k/a", () => "2", o), ["message"], named],
     incr: [(o) => client.incr("k/a", 1, o), ["requestId"], named],
-    apply: [(o) => client.apply("k/", { a: "2" }, o), applyOptions, ["wait", "author"]],
-    undo: [(o) => applied.undo(o), [], [...ranged, "requestId", "author"]],
-    lock: [(o) => client.lock("l", o), ["ttlMs"], locking],
-    tryLock: [(o) => client.tryLock("l", o), ["ttlMs"], [...locking, "wait"]],
-    oncePer: [(o) => client.oncePer("l", 60_000, ignore, o), ["ttlMs", "wait"], locking],
+    apply: [(o) => client.apply("k/", { a: "2" }, o), applyOptions, ["wait", "holders", "author"]],
+    undo: [(o) => applied.undo(o), ["message"], [...ranged, "requestId", "author"]],
+    lock: [(o) => client.lock("l", o), ["ttlMs", "holders"], locking],
+    tryLock: [(o) => client.tryLock("l", o), ["ttlMs", "holders"], [...locking, "wait"]],
+    oncePer: [(o) => client.oncePer("l", 60_000, ignore, o), ["ttlMs", "wait", "holders"], locking],
     register: [(o) => client.register("k/a", "2", o), ["ttlMs"], named],
     "election.campaign": [(o) => client.election("l").campaign("x", o), ["ttlMs"], locking],
     "view.put": [(o) => view.put("k/a", "2", o), putOptions, named],
-    "view.delete": [(o) => view.delete("k/a", o), ["ifRevision", "requestId"], noPut],
-    "view.update": [(o) => view.update("k/a", () => "2", o), [], named],
+    "view.delete": [(o) => view.delete("k/a", o), deleteOptions, noLease],
+    "view.update": [(o) => view.update("k/a", () => "2", o), ["message"], named],
     "view.incr": [(o) => view.incr("k/a", 1, o), ["requestId"], named],
-    "view.apply": [(o) => client.prefix("k/").apply({ a: "2" }, o), applyOptions, ["wait", "author"]],
+    "view.apply": [(o) => client.prefix("k/").apply({ a: "2" }, o), applyOptions, ["wait", "holders", "author"]],
     "lease.grant": [(o) => lease.grant({ ttlMs: 9000, ...o }), ["ttlMs", "requestId"], named],
     "lease.renew": [(o) => lease.renew(kept.id, o), ["requestId"], noPut],
     "lease.revoke": [(o) => lease.revoke(kept.id, o), ["requestId"], noPut],
@@ -97,9 +101,22 @@ function writesOf({ client, applied, kept, lock, registration }) {
     "admin.signIn": [
       (o) => admin.signIn({ user: "u", password: "p" }, o),
       [],
-      [...named, "lease", "space", "dryRun", "plan", "ifAbsent", "ifRevision", "requestId", "failOnHotfix"],
+      [
+        ...named,
+        "revision",
+        "at",
+        "message",
+        "lease",
+        "space",
+        "dryRun",
+        "plan",
+        "ifAbsent",
+        "ifRevision",
+        "requestId",
+        "failOnHotfix",
+      ],
     ],
-    "admin.createJoinToken": [(o) => admin.createJoinToken({}, o), [], [...named, "lease", "space"]],
+    "admin.createJoinToken": [(o) => admin.createJoinToken({}, o), [], [...named, "revision", "at", "lease", "space"]],
     "admin.raiseLevel": ofCluster((o) => admin.raiseLevel(undefined, o)),
     "admin.createSpace": ofCluster((o) => admin.createSpace({ name: "s" }, o)),
     "admin.changeSpace": ofCluster((o) => admin.changeSpace("s", { quota_bytes: 0 }, o)),
@@ -219,6 +236,16 @@ test("every write of keys and leases honours the options that it accepts", () =>
         await held.release?.();
         return found.includes(ttlMs);
       },
+      async message(call) {
+        await call({ message: `why ${++names}` });
+        return (await client.history({ prefix: "k/" })).revisions[0].message === `why ${names}`;
+      },
+      async holders(call, _, name) {
+        if (name === "oncePer") return (await rejection(call({ holders: 2 }))).message.includes("several holders");
+        await using _other = await client.lock("l", { holders: 2 });
+        await using held = await call({ holders: 2 });
+        return held !== null;
+      },
       async wait(call) {
         await using _lock = await client.lock("l");
         return (await call({ wait: false })).ran === false;
@@ -318,49 +345,62 @@ test("one object can hold the options of connect and of a call", () =>
       expect((await rejection(call())).message).toContain('"space"; it differs from the option of connect');
   }));
 
-test("a field that may be the program's own, or meant for another call, is ignored with one warning", () =>
+test("a call rejects a field that it would have to ignore, names the remedy, and writes nothing", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
-    const [warn, warnings] = [console.warn, []];
-    console.warn = (text) => warnings.push(text);
-    try {
-      for (const requestId of ["0b0e4c0e-8f5d-4c57-9d1c-3f4b6a7e2a10", 17, "1799170000000-k3j2h1x9"]) {
-        const request = { requestId, context: "checkout" };
-        await client.put("a", "1", request);
-        await client.incr("a", 1, request);
-        await (await client.lock("l", request)).release();
-      }
-      connect({ dryRun: true }).close();
-      await client.put("b", "1", { revision: 2 });
-      await client.deleteRange({ prefix: "b" }, { limit: 1 });
-      await client.txn({}, { ttlMs: 5000 });
-      await client.admin.saveBackup(ignore, { recipients: ["age1"] });
-    } finally {
-      console.warn = warn;
+    const { revision } = await client.put("a", "1");
+    const first = (items) => items.next();
+    const calls = [
+      ...["0b0e4c0e-8f5d-4c57-9d1c-3f4b6a7e2a10", 17, "", "1799170000000-k3j2h1x9"].flatMap((requestId) => [
+        [() => client.put("a", "2", { requestId }), "INDEX-NAME"],
+        [() => client.incr("a", 1, { requestId }), "INDEX-NAME"],
+        [() => client.lease.grant({ ttlMs: 5000, requestId }), "INDEX-NAME"],
+      ]),
+      [() => client.incr("a", 1, { request_id: "1-a" }), '"request_id"'],
+      [() => client.put("a", "2", { message: 4711 }), "expected a string"],
+      [() => client.update("a", () => "2", { message: {} }), "expected a string"],
+      [() => client.put("a", "2", { revision }), "did you mean ifRevision?"],
+      [() => client.txn({ then: [{ put: "a", value: "2", revision }] }), '"revision"'],
+      [() => client.admin.saveBackup(ignore, { recipients: ["age1"] }), "backup_recipients"],
+      [() => connect({ dryRun: true }), "pass it to each call"],
+      [() => connect({ ttlMs: 5000 }), "pass it to each call"],
+      [() => connect({ context: "staging" }), "connectFromEnv"],
+      [() => connect({ env: {} }), "connectFromEnv"],
+      [() => connect({ ca: "ca.crt" }), "the option tls"],
+      [() => client.watch({ key: "a" }, { revision }), "did you mean from?"],
+      [() => client.watch({ key: "a" }, { author: "ada" }), '"author"'],
+      [() => client.history("a", { revision }), '"revision"'],
+      [() => client.range({}, { since: "1h" }), '"since"'],
+      [() => client.waitFor({ key: "a" }, { after: revision }), '"after"'],
+      [() => first(client.prefix("a").entries({ limit: 1 })), '"limit"'],
+      [() => first(client.prefix("a").follow({ at: "1h" })), '"at"'],
+    ];
+    for (const [call, remedy] of calls) {
+      const error = await rejection((async () => call())());
+      expect(error).toMatchObject({ code: "INVALID_REQUEST", message: expect.stringContaining(remedy) });
     }
-    expect(await client.get("a")).toMatchObject({ version: 6 });
-    expect(warnings.map((text) => /the \w+ (\w+)/.exec(text)[1])).toEqual([
-      "requestId",
-      "context",
-      "dryRun",
-      "revision",
-      "limit",
-      "ttlMs",
-      "recipients",
-    ]);
-    const revision = await client.revision();
+    expect(await client.revision()).toBe(revision);
     expect((await client.admin.compact(revision, { revision })).compacted_revision).toBe(revision);
   }));
 
-test("a call rejects a saved context with another connection", () =>
+test("only an empty selection deletes every key, because an empty bound may come from an unset variable", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.put("a", "1");
+    for (const selection of [{ prefix: "" }, { prefix: new Uint8Array() }, { start: "" }, { start: "", end: "b" }]) {
+      expect((await rejection(client.deleteRange(selection))).message).toContain("is empty");
+      expect((await rejection(client.txn({ then: [{ deleteRange: selection }] }))).message).toContain("is empty");
+    }
+    expect((await client.deleteRange({})).deleted).toBe(1);
+  }));
+
+test("a call rejects any context other than that of its client", () =>
   inTempDirectory((home) =>
     withSingleNode(async ({ endpoint }) => {
       const env = { HOME: home };
       await commandsWith({ env })(`proa context add main --use -e ${endpoint}`);
       await commandsWith({ env })(`proa context add staging -e ${endpoint} --space staging`);
       using client = connectFromEnv({ env, timeoutMs: 30_000 });
-      expect((await rejection(client.put("a", "1", { context: "staging" }))).message).toContain(
-        '"context"; it differs',
-      );
-      for (const context of ["main", "checkout"]) expect((await client.put("a", "1", { context })).ok).toBe(true);
+      for (const context of ["staging", "stagging"])
+        expect((await rejection(client.put("a", "1", { context }))).message).toContain('"context"; it differs');
+      expect((await client.put("a", "1", { context: "main", env })).ok).toBe(true);
     }),
   ));

@@ -45,7 +45,7 @@ export class ObjectView<Output> {
   /** The object at one revision. Without keys, the schema gets `{}`. Rejects with a {@link ValidationError} if it is invalid. */
   async get(options: ReadOptions = {}): Promise<Output> {
     const { store } = this.client;
-    store.checkOptions("get", options);
+    store.checkOptions("entries", options, "get");
     const { timeoutMs, signal, consistency, revision, at } = options;
     const items: KeyValue[] = [];
     for await (const item of store.scan({ prefix: this.prefix }, { timeoutMs, signal, consistency, revision, at }))

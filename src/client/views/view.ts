@@ -175,7 +175,7 @@ export class View<Output, Input = Output> {
 
   /** All entries in key order, read at one revision. */
   async *entries(options: ReadOptions = {}): AsyncGenerator<Entry<Output>, void, void> {
-    this.client.store.checkOptions("get", options, "entries");
+    this.client.store.checkOptions("entries", options);
     const { timeoutMs, signal, consistency, revision, at } = options;
     const items = this.client.store.scan({ prefix: this.base }, { timeoutMs, signal, consistency, revision, at });
     for await (const item of items) yield await unlessAborted(this.entryOf(item), signal);

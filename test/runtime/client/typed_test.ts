@@ -25,7 +25,7 @@ function withClients(user: "root" | "writer", use: (client: Client, other: Clien
 
 const failure = (call: Promise<unknown>): Promise<string> => call.then(() => "succeeded", String);
 
-test("a malformed selection deletes nothing, and the documented ways to delete everything work", () =>
+test("a malformed selection deletes nothing, and an empty selection deletes everything", () =>
   withClients("root", async (client) => {
     const { revision } = await client.put("keep", "1");
     const notObjects = [undefined, null, "a/", "", 7, [], new Uint8Array(), new Map(), Promise.resolve({}), /a/];
@@ -51,10 +51,7 @@ test("a malformed selection deletes nothing, and the documented ways to delete e
     }
     expect(() => client.watch({ key: undefined })).toThrow("Invalid key");
     expect(await client.revision()).toBe(revision);
-    for (const all of [{}, { prefix: "" }, { start: "" }]) {
-      await client.put("keep", "1");
-      expect((await client.deleteRange(all)).deleted).toBe(1);
-    }
+    expect((await client.deleteRange({})).deleted).toBe(1);
   }));
 
 test("a wrong type or a misspelt condition is reported, and nothing is written", () =>
@@ -95,17 +92,14 @@ test("options may have the program's own fields and those of other calls, and a 
     const options = {
       signal: new AbortController().signal,
       traceId: "t",
-      ttlMs: 30_000,
-      limit: 1,
       keysOnly: true,
-      holders: 2,
+      holders: 1,
       timeout: "own",
       timeoutMs: 30_000,
     };
-    await client.put("a", "1", options);
-    await client.put("a", "1", { revision: 2 } as object);
+    await client.put("a", "1", { ...options, limit: 1 } as object);
     expect(() => client.watch({}, { fromRevision: 2 } as object)).toThrow("did you mean from?");
-    const conditional = { ...options, ifAbsent: true };
+    const conditional = { ...options, ifAbsent: true, ttlMs: 30_000 };
     expect((await client.get("a", conditional))?.text).toBe("1");
     expect((await client.get("a", new Request("http://localhost/")))?.text).toBe("1");
     expect((await client.prefix("").entries(options).next()).value?.value).toBe("1");
@@ -114,7 +108,7 @@ test("options may have the program's own fields and those of other calls, and a 
     expect((await client.watch(selection, { initial: true }).next()).value?.events).toHaveLength(1);
     const txn = { name: "own", then: [{ put: "b", value: "1", note: "own" }] };
     expect((await client.txn(txn, options)).succeeded).toBe(true);
-    expect((await client.deleteRange({ prefix: "" }, options)).deleted).toBe(2);
+    expect((await client.deleteRange({}, options)).deleted).toBe(2);
     await client.admin.status(options);
     await client.election("e").campaign("first", options);
     const second = client.election("e").campaign("second", { ...options, timeoutMs: 300 });
