@@ -59,7 +59,7 @@ export const applyMutants: readonly Mutant[] = [
   }),
   wholeMutant("undo: the option atomic is ignored", {
     file: undo,
-    find: "options.atomic === true ?",
+    find: "options.atomic !== false ?",
     replace: "false ?",
   }),
   wholeMutant("undo: an apply without changes reverts the write of another client", {

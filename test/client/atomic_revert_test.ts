@@ -70,14 +70,55 @@ test("an atomic revert succeeds if another client restores one of its keys meanw
     expect(await contentsOf(client)).toBe("a=old b=old");
   }));
 
-test("a lease that ends before the transaction prevents an atomic revert", () =>
+test("a lease that ends before the transaction does not prevent an atomic revert", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const { id: lease } = await client.lease.grant({ ttlMs: 600_000 });
     await client.put("app/a", "old");
     const { revision: from } = await client.put("app/b", "old", { lease });
     const { revision: until } = await client.deleteRange({ prefix: "app/" });
     const result = await undo(client, { from, until }, () => client.lease.revoke(lease));
-    expect([result, await contentsOf(client)]).toEqual([{ ok: false, keys: ["app/b lease_expired"] }, ""]);
+    expect([result, await contentsOf(client)]).toEqual([
+      { ok: true, keys: ["app/a restored", "app/b lease_expired"] },
+      "a=old",
+    ]);
+  }));
+
+test("an atomic revert restores a key that has expired since, and refuses to keep a value that replaced a leased key", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const { id: lease } = await client.lease.grant({ ttlMs: 600_000 });
+    const { revision: from } = await client.put("app/a", "old");
+    const { revision: until } = await client.put("app/a", "new", { lease });
+    await client.lease.revoke(lease);
+    expect(await undo(client, { from, until })).toEqual({ ok: true, keys: ["app/a restored"] });
+    const leased = await client.put("app/b", "old", { ttlMs: 600_000 });
+    const { revision } = await client.put("app/b", "new");
+    expect(await undo(client, { from: leased.revision, until: revision })).toEqual({
+      ok: false,
+      keys: ["app/b permanent"],
+    });
+  }));
+
+test("a hotfix that was itself undone does not prevent an atomic revert, even while it races with the revert", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const span = await deploy(client);
+    const fixAndUndo = async (): Promise<void> => {
+      for (const value of ["hotfix", "new"]) await client.put("app/a", value);
+    };
+    await fixAndUndo();
+    expect((await undo(client, span, fixAndUndo)).ok).toBe(true);
+    expect(await contentsOf(client)).toBe("a=old b=old");
+  }));
+
+test("an undo without options rejects after a later write, and names the revert of the whole state", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const { revision } = await client.apply("app/", { a: "old", b: "old" });
+    const applied = await client.apply("app/", { a: "new", b: "new" });
+    await client.put("app/b", "hotfix");
+    const error = await rejection(applied.undo());
+    expect(error).toMatchObject({ code: "PRECONDITION_FAILED", applied: "no" });
+    expect(error.hint).toContain(`proa kv revert --prefix app/ --rev ${revision}`);
+    expect(await contentsOf(client)).toBe("a=new b=hotfix");
+    expect(await applied.undo({ atomic: false })).toEqual({ skipped: ["b"] });
   }));
 
 test("the keys of locks neither prevent an atomic revert nor are written by it", () =>

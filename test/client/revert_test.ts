@@ -11,7 +11,7 @@ import { rejection } from "../helpers/errors.ts";
 /** A value and the name of its lease. */
 const states = ["", "1", "2", "1 first", "1 second"];
 
-test("a revert restores the value and lease of exactly the keys that have not been written since", () =>
+test("a revert restores the value and lease of exactly the keys that have the changed value and lease", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const grant = async (): Promise<number> => (await client.lease.grant({ ttlMs: 600_000 })).id;
     const leases = { none: 0, first: await grant(), second: await grant() };
@@ -37,7 +37,7 @@ test("a revert restores the value and lease of exactly the keys that have not be
     const stored = new Map((await client.range({})).items.map((item) => [item.keyText, item]));
     for (const [old, changed, now] of rows) {
       const key = JSON.stringify([old, changed, now]);
-      const isUntouched = now === null || now + changed === "";
+      const isUntouched = now === null || now === changed;
       const isBack = now === old || (parse(old).lease !== 0 && now?.[0] === old[0]);
       const outcome = isUntouched ? (old === "" ? "deleted" : "restored") : isBack ? "unchanged" : "conflict";
       expect([key, outcomes.get(key)]).toEqual([key, old === changed ? undefined : outcome]);
@@ -141,6 +141,8 @@ test("an undo that is aborted between its revisions has an unknown outcome", () 
       ...Object.fromEntries(["checkOptions", "scan"].map((name) => [name, client[name].bind(client)])),
       put: (...args) => client.put(...args).finally(() => aborting.abort()),
     };
-    const error = await rejection(undoRevision(interrupted, { prefix: "", revision }, { signal: aborting.signal }));
+    const error = await rejection(
+      undoRevision(interrupted, { prefix: "", revision }, { atomic: false, signal: aborting.signal }),
+    );
     expect([error.name, await client.revision()]).toEqual(["UnknownOutcomeError", revision + 1]);
   }));

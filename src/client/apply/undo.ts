@@ -1,6 +1,7 @@
 /** `ApplyResult.undo`: reverts the revision of one apply. */
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/key_text.ts";
+import { optionWords } from "../../lib/shell_quote.ts";
 import type { CallOptions, MessageOptions } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
@@ -12,15 +13,16 @@ import { SentWrites } from "../sent_writes.ts";
 /** The options of the `undo` of an apply. */
 export interface UndoOptions extends CallOptions, MessageOptions {
   /**
-   * Reverts all keys in one revision, or none. Rejects with `PRECONDITION_FAILED` if a key was written since, and with
-   * `TOO_LARGE` if the old values exceed one request.
+   * Default true: reverts all keys in one revision, or none. Rejects with `PRECONDITION_FAILED` if a key has been given
+   * another value since, and with `TOO_LARGE` if the old values exceed one request. With false, the undo skips such keys, and
+   * may take several revisions.
    */
   readonly atomic?: boolean | undefined;
   /** The undo is part of a deployment, so a later apply does not report it as a hotfix, unless it restores a hotfix. */
   readonly asDeployment?: boolean | undefined;
 }
 
-export type UndoClient = RevertClient & Pick<KeyStore, "checkOptions" | "scan">;
+export type UndoClient = RevertClient & Pick<KeyStore, "checkOptions" | "scan"> & { readonly space?: string };
 
 /** Returns the keys that it has skipped, and the number of revisions that it has taken. */
 export async function undoRevision(
@@ -40,8 +42,8 @@ export async function undoRevision(
   };
   const sent = new SentWrites();
   const store = revertStoreOf(client, limits, annotation, sent);
-  const atomic = options.atomic === true ? await revertAtomically(store, changes) : null;
-  if (atomic?.ok === false) throw obstacleError(atomic.obstacles);
+  const atomic = options.atomic !== false ? await revertAtomically(store, changes) : null;
+  if (atomic?.ok === false) throw obstacleError(atomic.obstacles, { prefix, from: revision - 1, space: client.space });
   const skipped: Uint8Array[] = [];
   const revisions = new Set<number>();
   try {
@@ -66,11 +68,19 @@ function partialUndoError(error: unknown, { signal }: UndoOptions): unknown {
 
 const namedKeysMax = 3;
 
-function obstacleError(obstacles: readonly RevertObstacle[]): NotAppliedError {
+function obstacleError(
+  obstacles: readonly RevertObstacle[],
+  { prefix, from, space }: { readonly prefix: string; readonly from: number; readonly space: string | undefined },
+): NotAppliedError {
   const names = obstacles.slice(0, namedKeysMax).map(({ key }) => displayKey(key));
   const more = obstacles.length > namedKeysMax ? ` and ${obstacles.length - namedKeysMax} more` : "";
   const problem = `${names.join(", ")}${more} cannot be reverted`;
-  return new NotAppliedError("PRECONDITION_FAILED", `Cannot undo atomically: ${problem}`, {
-    hint: "nothing was changed; the history of a key shows who has written it since the apply",
+  const keys = [...optionWords("prefix", prefix), ...(prefix === "" ? ["--allow-empty-prefix"] : [])];
+  const restore = proa`kv revert ${keys} --rev ${from} ${space === undefined ? [] : ["--space", space]}`;
+  const remedy = obstacles.some(({ outcome }) => outcome === "conflict")
+    ? ["to restore the whole earlier state, which also takes back the later changes: ", restore]
+    : ["atomic: false reverts the other keys"];
+  return new NotAppliedError("PRECONDITION_FAILED", `Cannot undo: ${problem}`, {
+    hint: ["nothing was changed; ", ...remedy],
   });
 }

@@ -21,7 +21,7 @@ import { type KeySpan, type Operation, openEnd, spanOf } from "../../workload/op
 import { encodeQuery } from "../../workload/queries.ts";
 import type { CommandResponse } from "../../workload/responses.ts";
 import type { Condition, KeyCommand, Transaction } from "../../workload/commands.ts";
-import { type KeyVersion, valueBytes } from "../../workload/versions.ts";
+import { compareValues, type KeyVersion, valueBytes } from "../../workload/versions.ts";
 import { anyUser, mayRun } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import { type CallDraw, chosenLeaseIds, type Draws, type Keys, type Put } from "./draws.ts";
@@ -152,9 +152,9 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
       const until = draw.chance(0.3) ? draw.revision() : Infinity;
       const [before, after] = [revision, until].map((at) => draw.store.find(spanOf({ key }), at)[0]?.version);
       const lease = before?.lease ?? 0;
-      // A key that was left out must stay so. A missing key can be deleted again, and a chosen lease ID granted again.
-      const isSkippedForGood = after !== undefined || (lease !== 0 && !draw.store.leases.has(lease));
-      return isSkippedForGood && lease < chosenLeaseIds[0] ? [{ key, before, after, lease }] : [];
+      // A chosen lease ID can be granted again.
+      const hasChosenLease = Math.max(lease, after?.lease ?? 0) >= chosenLeaseIds[0];
+      return hasChosenLease || isSameState(before, after) ? [] : [{ key, before, after }];
     });
     const txnOf = (some: typeof changes): Transaction => ({
       kind: "txn",
@@ -180,10 +180,16 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
         return results.flatMap(({ write }) => write?.revision ?? []);
       },
       needs: mayRun(txnOf(changes)),
-      expect(store) {
+      expect(store, next) {
+        // A key whose state has changed during the call may have been left out. The next revision shows whether it was.
+        const isOfKey = (key: string) => (change: { readonly key: string }) => change.key === key;
+        const mayBeLeftOut = ({ key, after }: RevertedKey): boolean =>
+          ((after?.lease ?? 0) !== 0 && !store.keys.has(key)) ||
+          store.changesAfter(draw.store.revision).some(isOfKey(key));
         const written = changes.filter(
-          ({ key, after, lease }) =>
-            store.keys.get(key)?.modRevision === after?.modRevision && (lease === 0 || store.leases.has(lease)),
+          (change) =>
+            isRevertible(change, store) &&
+            (!mayBeLeftOut(change) || next.changesAfter(store.revision).some(isOfKey(change.key))),
         );
         if (written.length > 0) store.execute(txnOf(written));
         return written.map(() => store.revision);
@@ -480,11 +486,34 @@ function revertOne(draw: Draws): LibraryCall {
       ),
     needs: mayRun(command),
     expect(store) {
-      const { status } = store.execute(command);
+      const current = store.keys.get(key);
+      const isRetried = isRevertible({ key, before, after }, store) && !isSameState(before, current);
+      const { status } = store.execute(isRetried ? { ...command, ifRevision: current?.modRevision ?? 0 } : command);
       if (status === "ok") return [{ outcome: before === undefined ? "deleted" : "restored" }];
-      return [{ outcome: oneOf("unchanged", status === "leaseNotFound" ? "lease_expired" : "conflict") }];
+      const ofLease = (before?.lease ?? 0) === 0 ? [] : ["lease_expired", "permanent"];
+      return [{ outcome: oneOf("unchanged", "conflict", ...ofLease) }];
     },
   };
+}
+
+/** The two versions of a key that a revert compares. Undefined is a missing key. */
+interface RevertedKey {
+  readonly key: string;
+  readonly before: KeyVersion | undefined;
+  readonly after: KeyVersion | undefined;
+}
+
+/** The key has the value and the lease of `after`, or has expired with that lease, and its old lease exists. */
+function isRevertible({ key, before, after }: RevertedKey, store: ReferenceStore): boolean {
+  const hasEnded = (lease = 0): boolean => lease !== 0 && !store.leases.has(lease);
+  const current = store.keys.get(key);
+  const isExpired = current === undefined && before !== undefined && hasEnded(after?.lease);
+  return (isExpired || isSameState(after, current)) && !hasEnded(before?.lease);
+}
+
+function isSameState(one: KeyVersion | undefined, other: KeyVersion | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  return one.lease === other.lease && compareValues(one, other) === 0;
 }
 
 function stateOf(key: string, version: KeyVersion | undefined): KeyValue | null {

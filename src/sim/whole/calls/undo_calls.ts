@@ -19,10 +19,11 @@ export function drawUndo(draw: Draws): LibraryCall | null {
   if (!draw.chance(0.2)) session.lastApply = null;
   const { result, hasChanges, span } = lastApply;
   const options = {
-    atomic: draw.chance(0.5),
+    atomic: draw.chance(0.6) ? draw.chance(0.3) : undefined,
     asDeployment: draw.chance(0.4),
     message: draw.chance(0.4) ? drawMessage(draw.random) : undefined,
   };
+  const isAtomic = options.atomic ?? true;
   const input = { revision: result.revision, hasChanges, options };
   // The revision of such an apply is that of another write, which must stay.
   if (!hasChanges) {
@@ -51,27 +52,27 @@ export function drawUndo(draw: Draws): LibraryCall | null {
     tolerates: ["FORBIDDEN", "COMPACTED"],
     expect(store, next) {
       const isWritten = (change: Change): boolean =>
-        isAsApplied(change, store) && (options.atomic || !mayBeSkipped(draw, change, store, next));
+        isAsApplied(change, store) && (isAtomic || !mayBeSkipped(draw, change, store, next));
       const written = changes.filter(isWritten);
       const others = changes.filter((change) => !written.includes(change));
-      if (options.atomic && others.some(({ key, previous }) => !hasValueOf(previous, store.keys.get(key) ?? null)))
+      if (isAtomic && others.some(({ key, previous }) => !hasValueOf(previous, store.keys.get(key) ?? null)))
         return { error: "PRECONDITION_FAILED" };
       const isDeployment = options.asDeployment && restoresNoHotfix(draw, written, store, next);
       const annotation = annotationOf(options.message, isDeployment) ?? undefined;
       store.execute({ kind: "txn", conditions: [], then: written.map(revertOf), else: [], annotation });
-      if (options.atomic) return { skipped: [], revisions: undefined };
+      if (isAtomic) return { skipped: [], revisions: undefined };
       const reports = others.map((change) => reportsOf(draw, change, nameIn(span, change.key)));
       return { skipped: (names: readonly string[]) => listsOneOfEach(reports, names), revisions: undefined };
     },
   };
 }
 
-/** Whether the key has the version that the apply has written, or is missing as the apply has left it. */
+/** Whether the key has the value that the apply has written, or is missing as the apply has left it. */
 function isAsApplied({ key, version }: Change, store: ReferenceStore): boolean {
-  return store.keys.get(key)?.modRevision === version?.modRevision;
+  return hasValueOf(version, store.keys.get(key) ?? null);
 }
 
-/** A deleted key that has come and gone during the call may have been skipped. The next revision shows whether it was. */
+/** A key that has changed and changed back during the call may have been skipped. The next revision shows whether it was. */
 function mayBeSkipped(draw: Draws, { key }: Change, store: ReferenceStore, next: ReferenceStore): boolean {
   const isOfKey = (change: Change): boolean => change.key === key;
   return store.changesAfter(draw.store.revision).some(isOfKey) && !next.changesAfter(store.revision).some(isOfKey);
