@@ -8,8 +8,10 @@ test("a revert explains that no key matches, or that the old value is compacted"
   withSingleNode(async ({ endpoint }) => {
     const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
     for (const value of [1, 2]) await proa(`proa put a ${value}`);
-    for (const keys of ["--prefix b", "b", "--start b --dry-run"])
-      expect(await proa(`proa kv revert ${keys} --rev 2`)).toMatch(/^proa: warning: nothing to revert: no key.*\n$/s);
+    for (const keys of ["--prefix b --rev 2", "b --rev 2", "b", "--start b --dry-run --rev 2"]) {
+      expect(await proa(`proa kv revert ${keys}`)).toMatch(/no (key matches|history).*exit 5$/s);
+      expect(await proa(`proa kv revert ${keys} --ignore-missing`)).not.toContain("exit");
+    }
     expect(await proa("proa kv revert --prefix a --rev 3")).toBe("restored 0 keys, deleted 0 rev=3\n");
     await proa("proa cluster compact");
     expect(await proa("proa kv revert a")).toMatch(/Cannot revert a: .* is compacted\nhint: .*backups.*\nexit 5$/);
@@ -59,12 +61,12 @@ test("an atomic revert after a hotfix names its author and writes nothing, as a 
     await as("writer", "kv apply - --prefix app/", "a: 2\nb: 2\nc: 2\n");
     await as("root", "put app/a s3cret");
     await as("root", "del app/b");
-    const undo = "kv revert --prefix app/ --rev 2 --until 3 --atomic";
+    const undo = "kv revert --prefix app/ --rev 2 --until 3";
     const refusal = await as("writer", undo);
     expect(refusal).toMatch(
       /^cannot revert app\/a: it was written by root at \S+ \(revision 4\)\ncannot revert app\/b: it was deleted by root/,
     );
-    expect(refusal).toEndWith(`proa kv diff --prefix app/ --rev 3 ${targetFlags}\nexit 6`);
+    expect(refusal).toEndWith(`proa kv revert --prefix app/ --rev 2 ${targetFlags}\nexit 6`);
     expect(refusal).not.toContain("s3cret");
     expect(await as("reader", `${undo} --dry-run`)).toBe(refusal);
     const json = (await as("writer", `${undo} --json`)).split("\n").find((line) => line.includes("obstacles"));
@@ -73,22 +75,44 @@ test("an atomic revert after a hotfix names its author and writes nothing, as a 
       { key: "app/b", reason: "conflict", type: "delete", revision: 5, author: "root", time: expect.any(String) },
     ]);
     for (const key of ["a", "b"]) await as("root", `put app/${key} 1`);
-    expect(await as("reader", `${undo} --dry-run`)).toBe("0 added, 0 changed, 1 deleted\n- app/c\n    -2\n");
+    expect(await as("reader", `${undo} --dry-run`)).toBe("0 added, 0 changed, 1 deleted\n- app/c\n");
+    expect(await as("reader", `${undo} --dry-run --json`)).not.toContain("before");
+    expect(await as("reader", `${undo} --dry-run --values`)).toEndWith("- app/c\n    -2\n");
     expect(await as("reader", undo)).toMatch(/role grant reading readwrite .*exit 8$/s);
     expect(await as("writer", undo)).toBe("restored 0 keys, deleted 1 rev=8\n");
     expect(await as("writer", undo)).toBe("restored 0 keys, deleted 0 rev=8\n");
   }));
 
-test("an atomic revert skips locks, and fails on an ended lease or on more keys than one revision holds", () =>
+test("a revert skips locks and ended leases, and fails if it can restore nothing or exceeds one revision", () =>
   withSingleNode(async ({ endpoint, client }) => {
     const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
     for (const key of ["/proa/lock/job/1", "/a"]) await client.put(key, "1", { ttlMs: 600_000 });
-    const undo = "proa kv revert --prefix / --atomic";
-    expect(await proa(`${undo} --rev 1`)).toBe("skipped 1 keys of locks\nrestored 0 keys, deleted 1 rev=4\n");
-    expect(await proa(`${undo} --rev 3`)).toMatch(/^cannot revert \/a: its lease has ended\n.*--ttl.*exit 6$/s);
+    const undo = "proa kv revert --prefix /";
+    expect(await proa(`${undo} --rev 1`)).toMatch(
+      /^not reverted: .* belongs to a lock\nrestored 0 keys, deleted 1 rev=4\n$/,
+    );
+    for (const flags of ["--dry-run", ""])
+      expect(await proa(`${undo} --rev 3 ${flags}`)).toMatch(
+        /not reverted: \/a: its lease has ended\n.*--ttl.*exit 6$/s,
+      );
     await client.apply("/b/", new Map(Array.from({ length: 10_000 }, (_, at) => [`${at}`, ""])));
     await client.put("/c", "1");
+    const inParts = `${undo} --rev 4 --until 6 --no-atomic`;
     for (const flags of ["--dry-run", ""])
-      expect(await proa(`${undo} --rev 4 ${flags}`)).toMatch(/more than 10000 keys differ\n.*omit --atomic.*exit 2$/s);
+      expect(await proa(`${undo} --rev 4 ${flags}`)).toEndWith(`several revisions: ${inParts} ${targetFlags}\nexit 2`);
     expect(await client.revision()).toBe(6);
+    expect(await proa(inParts)).toMatch(/^restored 0 keys, deleted 10001 rev=\d+\n$/);
+  }));
+
+test("with --no-atomic, a revert and its dry run leave out a changed key and exit with 6", () =>
+  withSingleNode(async ({ endpoint, client }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
+    for (const value of [1, 2]) await client.apply("app/", { a: value, b: value });
+    await client.put("app/b", "3");
+    const undo = "proa kv revert --prefix app/ --rev 2 --until 3";
+    for (const flags of ["--atomic --no-atomic", "--values"])
+      expect(await proa(`${undo} ${flags}`)).toEndWith("exit 2");
+    for (const flags of ["--dry-run", ""])
+      expect(await proa(`${undo} --no-atomic ${flags}`)).toMatch(/not reverted: app\/b: .*exit 6$/s);
+    expect(await proa("proa kv ls --values")).toBe("app/a\t1\napp/b\t3\n");
   }));

@@ -2,6 +2,7 @@
 import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
+import { allowEmptyPrefix } from "../../input/prefix_checks.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import {
   choice,
@@ -148,12 +149,13 @@ const del = command({
   options: {
     ifRev,
     prefix: {
-      ...prefixOption("all keys with this prefix; without a value, the key argument is the prefix; '' is every key"),
+      ...prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
       onRepeat: "reject",
     },
     start: option("key", text, "the first key of a range"),
     end: option("key", text, "the end of the range, exclusive"),
     dryRun: flag("list the keys that would be deleted"),
+    allowEmptyPrefix,
     yes: flag("do not ask before deleting every key", "y"),
     ignoreMissing: flag("exit with 0 when there is nothing to delete"),
     message,
@@ -364,22 +366,26 @@ const diff = command({
 
 const revert = command({
   path: ["kv", "revert"],
-  endsWithReader: ({ dryRun, atomic }) => dryRun === true && atomic !== true,
   readsThenWrites: true,
   inSpace: true,
   summary: "Restore keys to an earlier revision or time",
   description:
     "Undoes the changes that kv diff shows, by new writes: restores old values and deletes added keys. " +
-    "Skips keys that were changed after --until, keys whose lease has ended, and the keys of locks; lists them and exits with 6. " +
-    "Up to 10,000 keys and 7.5 MiB are reverted in one revision. A larger revert is not atomic, and can be repeated with the same revisions. " +
-    "With --atomic, a larger revert fails, and so does a revert that would skip a key other than that of a lock; nothing is then written. --timeout applies to each request.",
+    "All or nothing: if a key has been given another value after --until, exits with 6 and writes nothing. " +
+    "The keys of locks, and keys whose old lease has ended, are listed and left alone. " +
+    "One revision holds up to 10,000 keys and 7.5 MiB. Exits with 5 if no key matches at either revision. " +
+    "--timeout applies to each request.",
   args: { key: keyOrRange },
   options: {
     ...span,
-    atomic: flag("revert all keys in one revision, or none"),
+    atomic: flag("revert all keys in one revision, or none; this is the default"),
+    noAtomic: flag("revert the keys that can be reverted, in several revisions if necessary; exit 6 if a key remains"),
+    ignoreMissing: flag("exit with 0 when no key matches"),
+    allowEmptyPrefix,
     message,
     asDeployment: flag("keep kv apply from reporting the revert as a hotfix, unless it restores a hotfix"),
-    dryRun: flag("show the changes that would be attempted"),
+    dryRun: flag("list the keys that would change"),
+    values: flag("with --dry-run, show the old and the new values; they may be secrets"),
     yes: flag("do not ask before reverting every key", "y"),
   },
   timeLimit: "step",
@@ -389,11 +395,7 @@ const revert = command({
     { command: "proa kv revert --prefix app/ --rev 41", description: "make app/ what it was at revision 41" },
     {
       command: "proa kv revert --prefix app/ --rev 41 --until 42",
-      description: "undo revision 42 and keep later changes",
-    },
-    {
-      command: "proa kv revert --prefix app/ --rev 41 --until 42 --atomic",
-      description: "undo all of revision 42, or fail if one of its keys has changed since",
+      description: "undo revision 42, and keep the later changes of other keys",
     },
   ],
 });

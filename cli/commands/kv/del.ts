@@ -5,10 +5,10 @@ import { escapeBytes } from "../../output/escape.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { type Hint, ProaError } from "../../../src/lib/errors.ts";
-import { keyOrRange } from "./range.ts";
+import { keyOrRange, rejectEmptyRange } from "./range.ts";
 import { kvCommand, messageOption, prefixOfPattern } from "./hints.ts";
 import { prefixWithKeys } from "./lookup.ts";
-import { confirmEveryKey, coversEveryKey, isInteractive, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
+import { confirmEveryKey, isInteractive, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import { displayKey } from "../../../src/lib/key_text.ts";
@@ -21,11 +21,11 @@ export async function del(typed: RequestOf<"kv del">, context: Context): Promise
   if (target === null) throw usageError("kv del", "specify a key, --prefix, or --start and --end"); // never defaults to all keys
   const isKey = "key" in target;
   if (!isKey && request.ifRev !== undefined) throw usageError("kv del", "--if-rev is for one key, not for a range");
+  rejectEmptyRange(request, "del");
   if (request.dryRun) return (await import("./del_range.ts")).preview(target, request.ifRev, context);
   const isEverything = !isKey && target.start.length === 0 && target.end === null;
   if (isEverything && !request.yes) await confirmEveryKey("Delete every key", context);
-  const isUnrestricted = !isKey && coversEveryKey(target);
-  const bytesBefore = isUnrestricted || (!isKey && isInteractive(context)) ? await spaceBytes(context) : null;
+  const bytesBefore = !isKey && isInteractive(context) ? await spaceBytes(context) : null;
   const { requestId, message, ifRev: expected } = request;
   const input = { query: { ...target, message }, expected, requestId };
   const deletion = isKey
@@ -43,12 +43,10 @@ export async function del(typed: RequestOf<"kv del">, context: Context): Promise
   }
   const count = isKey && deletion.deleted === 1 ? "" : ` deleted=${deletion.deleted}`;
   const { revision, deleted } = deletion;
-  const printResult = (): void => context.output.confirmation(deletion, `ok rev=${revision}${count}`);
-  if (isKey || deleted === 0) return printResult();
-  if (isInteractive(context)) printResult();
-  printUndo(request, { from: revision - 1, until: revision, isUnrestricted }, context);
+  context.output.confirmation(deletion, `ok rev=${revision}${count}`);
+  if (isKey || deleted === 0) return;
+  printUndo(request, { from: revision - 1, until: revision }, context);
   if (bytesBefore !== null) await warnIfUndoExpires({ bytesBefore, deleted, message: message ?? "" }, context);
-  if (!isInteractive(context)) printResult(); // last, because a failed write to stdout ends the command
 }
 
 async function nothingDeletedHint(key: Uint8Array | null, request: DelRequest, context: Context): Promise<Hint> {

@@ -26,6 +26,7 @@ export function kvCommand(
   const range = Object.entries({ prefix, start, end }).flatMap(([name, text]) =>
     text === undefined ? [] : optionWords(name, typed(text)),
   );
+  if (["del", "revert"].includes(subcommand) && [prefix, start, end].includes("")) range.push("--allow-empty-prefix");
   const flags = [...range, ...options.map(String), ...(encoding === "text" ? [] : ["--key-encoding", encoding])];
   return proa`kv ${subcommand} ${operandWords(key === undefined ? [] : [typed(key), ...values], flags)}`;
 }

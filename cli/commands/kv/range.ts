@@ -1,5 +1,6 @@
 /** The key range that the options select: a prefix, or a start and an end. */
 import { parseBound, parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { rejectEmptyPrefix } from "../../input/prefix_checks.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
@@ -37,4 +38,16 @@ export function rangeFromOptions(request: RangeOptions, subcommand: string): Key
     start: parseBound({ text: start ?? "", encoding, verb: subcommand }),
     end: end === undefined ? null : parseBound({ text: end, encoding, verb: subcommand }),
   };
+}
+
+/** For a command that writes: throws USAGE for an empty prefix or bound, which an unset variable gives. */
+export function rejectEmptyRange(
+  request: RangeOptions & { readonly allowEmptyPrefix: boolean },
+  subcommand: string,
+): void {
+  rejectEmptyPrefix(`kv ${subcommand}`, request.prefix, request);
+  const bound = (["start", "end"] as const).find((name) => request[name] === "");
+  if (bound === undefined || request.allowEmptyPrefix) return;
+  const hint = "add --allow-empty-prefix if that is intended";
+  throw usageError(`kv ${subcommand}`, `--${bound} is empty, so it does not limit the range`, hint);
 }

@@ -4,23 +4,28 @@ import type { Context } from "../../context.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { localTimeText } from "../../output/local_time.ts";
-import { err, warn } from "../../output/output.ts";
+import { err } from "../../output/output.ts";
+import { flagOrNegation } from "../../parser/negation.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { printChanges } from "./changes.ts";
+import { type Change, printChanges } from "./changes.ts";
 import { kvCommand, messageOption } from "./hints.ts";
 import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
-import { rangeFromOptions } from "./range.ts";
+import { rangeFromOptions, rejectEmptyRange } from "./range.ts";
 import { newLeaseHint, reportObstacles, skipReasons } from "./revert_obstacles.ts";
 import { chosenRevision } from "./revision_at.ts";
-import { confirmEveryKey, isInteractive, printUndo } from "./undo.ts";
+import { confirmEveryKey, printUndo } from "./undo.ts";
 import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import type { RequestOf } from "../index.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import {
-  type Difference,
   differences,
+  type ExpectedResult,
+  expectedResults,
   fitsOneRevision,
+  isObstacle,
+  isWritten,
+  obstaclesIn,
   planAtomicRevert,
   revert,
   revertAtomically,
@@ -31,13 +36,19 @@ import {
 import { revertStoreOf } from "../../../src/client/keys/revert_store.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { SentWrites } from "../../../src/client/sent_writes.ts";
-import { type HintPart, ProaError, type SuggestedCommand, nullIfFailed, proa } from "../../../src/lib/errors.ts";
+import { ProaError, type SuggestedCommand, nullIfFailed, proa } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 import { requireAnnotations } from "../../../src/client/last_write.ts";
 
 /** The options that both commands have, and those that only a revert has. */
 type SpanRequest = Omit<WithPrefix<RequestOf<"kv diff">>, "keysOnly" | "exitCode"> &
-  Partial<Pick<RequestOf<"kv revert">, "dryRun" | "atomic" | "message" | "asDeployment">>;
+  Partial<Pick<RequestOf<"kv revert">, "dryRun" | "noAtomic" | "ignoreMissing" | "message" | "asDeployment">>;
+
+/** A key that a revert leaves in another state than the old one. */
+interface SkippedKey {
+  readonly key: Uint8Array;
+  readonly outcome: keyof typeof skipReasons;
+}
 
 /** The revision of a space before its first write. */
 const emptyRevision = 1;
@@ -60,6 +71,9 @@ export async function diff(typed: RequestOf<"kv diff">, context: Context): Promi
 export async function revertKeys(typed: RequestOf<"kv revert">, context: Context): Promise<void> {
   const request = keyOrPrefix(typed, "revert");
   const { output } = context;
+  const isAtomic = flagOrNegation(request, "atomic", "kv revert") ?? true;
+  if (request.values && !request.dryRun) throw usageError("kv revert", "--values needs --dry-run");
+  rejectEmptyRange(request, "revert");
   using client = libraryClient(context);
   const { selection, ...span } = await spanOf(client, request, "revert", context);
   if (span.from_time !== undefined && span.from === emptyRevision)
@@ -75,92 +89,128 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   const store = revertStoreOf(client, {}, annotation, sent);
   const changes = differences(client, selection, span, { leases: true });
   const refusalOf = (obstacles: readonly RevertObstacle[]): Promise<ProaError> =>
-    reportObstacles(obstacles, { client, request, span }, output);
-  if (request.dryRun && request.atomic) {
-    const { obstacles, writes, locks } = await planAtomicRevert(store, changes).catch(withSizeHint);
-    if (obstacles.length > 0) throw await refusalOf(obstacles);
-    const reverseChanges = writes.map(({ key, before, after }) => ({ key, before: after, after: before }));
-    await printChanges(withSizeWarnings(reverseChanges, context), { output, fields: { dry_run: true, ...span } });
-    if (locks.length > 0) output.note(`would skip ${locks.length} keys of locks`);
-    return;
-  }
+    reportObstacles(obstacles, { client, request, span, writeOptions: writeOptions(request) }, output);
+  const spanOptions = ["--rev", span.from, "--until", span.until, ...writeOptions(request)];
+  const withSizeHint = (error: unknown): never => {
+    if (!(error instanceof ProaError) || error.code !== "TOO_LARGE") throw error;
+    const inParts = kvCommand("revert", request, [...spanOptions, "--no-atomic"]);
+    throw error.with({ hint: ["nothing was changed; to revert in several revisions: ", inParts] });
+  };
   if (request.dryRun) {
-    const reverse = { from: span.until, until: span.from };
-    const reverseChanges = differences(client, selection, reverse, { leases: true, locks: false });
-    await printChanges(withSizeWarnings(reverseChanges, context), { output, fields: { dry_run: true, ...span } });
-    return;
+    const plan = isAtomic ? await planAtomicRevert(store, changes).catch(withSizeHint) : null;
+    const obstacles = obstaclesIn(plan ?? []);
+    if (obstacles.length > 0) throw await refusalOf(obstacles);
+    return await printPlan(plan ?? expectedResults(store, changes), { request, span }, context);
   }
   const isEverything = selection.start.length === 0 && !("end" in selection) && request.until === undefined;
   if (isEverything && !request.yes) await confirmEveryKey("Revert every key", context);
-  const spanOptions = ["--rev", span.from, "--until", span.until, ...writeOptions(request)];
-  const counts = { restored: 0, deleted: 0, unchanged: 0 };
-  const skipped: object[] = [];
-  let leaseHint: readonly HintPart[] = [];
-  /** The size of the watch events of each revision that the revert has made. */
-  const eventBytes = new Map<number, number>();
-  const onTooLarge = (): void => {
-    if (isInteractive(context))
-      output.note("the revert is too large for one revision, so readers will see it in parts");
-  };
-  let results: AsyncIterable<RevertResult> | Iterable<RevertResult>;
-  if (request.atomic) {
-    const result = await revertAtomically(store, changes).catch((error: unknown) => {
-      if (!(error instanceof UnknownOutcomeError)) return withSizeHint(error);
-      const repeat = kvCommand("revert", request, spanOptions);
-      throw error.with({ hint: ["either all keys were reverted or none; it is safe to repeat: ", repeat] });
-    });
-    if (!result.ok) throw await refusalOf(result.obstacles);
-    ({ results } = result);
-  } else results = revert(store, changes, onTooLarge);
-  try {
-    for await (const { key, outcome, write } of results) {
-      if (write !== undefined)
-        eventBytes.set(write.revision, (eventBytes.get(write.revision) ?? 0) + eventBytesOf(key, write.valueBytes));
-      if (outcome === "restored" || outcome === "deleted" || outcome === "unchanged") counts[outcome]++;
-      else {
-        skipped.push({ ...jsonBytes("key", key), reason: outcome });
-        if (outcome === "lease_expired" && leaseHint.length === 0) leaseHint = newLeaseHint(key, span.from);
-        if (output.mode === "table" && !request.atomic)
-          err(`not reverted: ${escapeBytes(key)}: ${skipReasons[outcome]}\n`);
-      }
-    }
-  } catch (error) {
+  const repeat = kvCommand("revert", request, spanOptions);
+  const atomic = !isAtomic
+    ? null
+    : await revertAtomically(store, changes).catch((error: unknown) => {
+        if (!(error instanceof UnknownOutcomeError)) return withSizeHint(error);
+        throw error.with({ hint: ["either all keys were reverted or none; it is safe to repeat: ", repeat] });
+      });
+  if (atomic?.ok === false) throw await refusalOf(atomic.obstacles);
+  const results = atomic?.results ?? revert(store, changes);
+  const { counts, skipped, eventBytes } = await tally(results).catch((error: unknown) => {
     if (!(error instanceof ProaError) || !sent.mayHaveEffect) throw error;
     const grant = error.code === "FORBIDDEN" && error.hint !== undefined ? [...error.hintParts, "; "] : [];
-    const repeat = kvCommand("revert", request, spanOptions);
     const hint = ["some keys may be reverted already; ", ...grant, "to continue: ", repeat];
     throw error.with({ hint, applied: "unknown" });
-  }
+  });
   const revisions = [...eventBytes.keys()].sort((a, b) => a - b);
   const [first] = revisions;
   const revision = revisions.at(-1) ?? (await client.revision());
-  const isChanged = first !== undefined;
-  if (revisions.length > 1) warn(`the revert was too large for one revision, and took ${revisions.length} revisions`);
   warnOfLargeRevision(
     [...eventBytes.values()].reduce((largest, bytes) => Math.max(largest, bytes), 0),
     context,
   );
+  const listed = skipped.map(skippedJson);
   output.confirmation(
-    { ...span, ...counts, skipped, revision, revisions: revisions.length > 1 ? revisions.length : undefined },
+    { ...span, ...counts, skipped: listed, revision, revisions: revisions.length > 1 ? revisions.length : undefined },
     `restored ${counts.restored} keys, deleted ${counts.deleted} rev=${revision}`,
   );
-  if (isChanged)
-    printUndo(
-      request,
-      {
-        from: first - 1,
-        until: revision,
-        isUnrestricted: isEverything && counts.deleted > 0,
-        isAtomic: request.atomic,
-      },
-      context,
-    );
-  if (skipped.length === 0) return;
-  if (request.atomic) return output.note(`skipped ${skipped.length} keys of locks`);
-  const subject = skipped.length === 1 ? "1 key was" : `${skipped.length} keys were`;
-  throw new ProaError("PRECONDITION_FAILED", `${subject} not reverted`, {
-    hint: [...leaseHint, "to see the remaining differences: ", kvCommand("diff", request, ["--rev", span.from])],
-    applied: isChanged ? "yes" : "no",
+  if (first !== undefined) printUndo(request, { from: first - 1, until: revision }, context);
+  const outcome = { hasReverted: first !== undefined || counts.unchanged > 0, hasWritten: first !== undefined };
+  reportSkipped(skipped, { request, from: span.from, ...outcome }, context);
+}
+
+/** `eventBytes` has the size of the watch events of each revision that the revert has made. */
+async function tally(results: AsyncIterable<RevertResult> | Iterable<RevertResult>) {
+  const counts = { restored: 0, deleted: 0, unchanged: 0 };
+  const skipped: SkippedKey[] = [];
+  const eventBytes = new Map<number, number>();
+  for await (const { key, outcome, write } of results) {
+    if (write !== undefined)
+      eventBytes.set(write.revision, (eventBytes.get(write.revision) ?? 0) + eventBytesOf(key, write.valueBytes));
+    if (isWritten(outcome) || outcome === "unchanged") counts[outcome]++;
+    else skipped.push({ key, outcome });
+  }
+  return { counts, skipped, eventBytes };
+}
+
+/** Prints the changes of a dry run, and then warns and fails as the revert would. */
+async function printPlan(
+  plan: AsyncIterable<ExpectedResult> | Iterable<ExpectedResult>,
+  {
+    request,
+    span,
+  }: { readonly request: SpanRequest & { readonly values: boolean }; readonly span: { readonly from: number } },
+  context: Context,
+): Promise<void> {
+  const size = { keys: 0, bytes: 0, eventBytes: 0 };
+  const skipped: SkippedKey[] = [];
+  const listed: object[] = [];
+  let hasReverted = false;
+  async function* writes(): AsyncGenerator<Change, void, void> {
+    for await (const { key, outcome, change } of plan) {
+      if (isWritten(outcome) || outcome === "unchanged") hasReverted = true;
+      else {
+        skipped.push({ key, outcome });
+        listed.push(skippedJson({ key, outcome }));
+      }
+      if (!isWritten(outcome)) continue;
+      const valueBytes = change.before?.value.length ?? null;
+      size.keys++;
+      size.bytes += revertBytesOf(key, valueBytes ?? 0);
+      size.eventBytes += eventBytesOf(key, valueBytes);
+      yield { key, before: change.after, after: change.before };
+    }
+  }
+  const fields = { dry_run: true, ...span, skipped: listed };
+  await printChanges(writes(), { output: context.output, fields, keysOnly: !request.values });
+  if (fitsOneRevision(size)) warnOfLargeRevision(size.eventBytes, context);
+  reportSkipped(skipped, { request, from: span.from, hasReverted, hasWritten: false }, context);
+}
+
+function skippedJson({ key, outcome }: SkippedKey): object {
+  return { ...jsonBytes("key", key), reason: outcome };
+}
+
+/** A revert that has reached its end, or the dry run of that revert. */
+interface EndedRevert {
+  readonly request: SpanRequest;
+  readonly from: number;
+  /** Whether any key has its old state afterwards. */
+  readonly hasReverted: boolean;
+  readonly hasWritten: boolean;
+}
+
+/** Lists the skipped keys. Those of locks and of ended leases are a failure only if there was nothing else to revert. */
+function reportSkipped(skipped: readonly SkippedKey[], ended: EndedRevert, { output }: Context): void {
+  const { request, from, hasReverted, hasWritten } = ended;
+  if (output.mode === "table")
+    for (const { key, outcome } of skipped) err(`not reverted: ${escapeBytes(key)}: ${skipReasons[outcome]}\n`);
+  if (skipped.length === 0 || (hasReverted && !skipped.some(({ outcome }) => isObstacle(outcome)))) return;
+  const leased = skipped.find(({ outcome }) => outcome === "lease_expired" || outcome === "permanent");
+  const subject = skipped.length === 1 ? "1 key" : `${skipped.length} keys`;
+  throw new ProaError("PRECONDITION_FAILED", `${subject} cannot be reverted`, {
+    hint:
+      leased === undefined
+        ? ["to see the remaining differences: ", kvCommand("diff", request, ["--rev", from])]
+        : newLeaseHint(leased.key, from),
+    applied: hasWritten ? "yes" : "no",
   });
 }
 
@@ -169,30 +219,8 @@ function writeOptions(request: SpanRequest): readonly string[] {
   return [
     ...messageOption(request),
     ...(request.asDeployment === true ? ["--as-deployment"] : []),
-    ...(request.atomic === true ? ["--atomic"] : []),
+    ...(request.noAtomic === true ? ["--no-atomic"] : []),
   ];
-}
-
-function withSizeHint(error: unknown): never {
-  if (!(error instanceof ProaError) || error.code !== "TOO_LARGE") throw error;
-  throw error.with({ hint: "nothing was changed; revert a smaller range, or omit --atomic to use several revisions" });
-}
-
-/** Passes on the changes of a dry run, whose `after` is the state to restore, and then warns as the revert would. */
-async function* withSizeWarnings(
-  changes: AsyncIterable<Difference> | Iterable<Difference>,
-  context: Context,
-): AsyncGenerator<Difference, void, void> {
-  const size = { keys: 0, bytes: 0, eventBytes: 0 };
-  for await (const change of changes) {
-    const valueBytes = change.after?.value.length ?? null;
-    size.keys++;
-    size.bytes += revertBytesOf(change.key, valueBytes ?? 0);
-    size.eventBytes += eventBytesOf(change.key, valueBytes);
-    yield change;
-  }
-  if (fitsOneRevision(size)) warnOfLargeRevision(size.eventBytes, context);
-  else warn("the revert is too large for one revision, and would take several revisions");
 }
 
 function pointText(revision: number, time: string | undefined): string {
@@ -263,7 +291,7 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
         : ["add --prefix: ", command];
     throw new ProaError("NOT_FOUND", `${escapeBytes(key)} is a prefix, not a key`, { hint });
   }
-  const from = older ?? (await latestChange(client, range.start, until)) - 1;
+  const from = older ?? (await previousRevision(client, range.start, until, request));
   const selection = { start: range.start, ...(range.end !== null && { end: range.end }) };
   // Reports a compacted or future revision before anything is printed or written.
   const reads = [from, until].map((revision) => client.range(selection, { revision, limit: 1, keysOnly: true }));
@@ -279,10 +307,11 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
       hint: compactedHint,
     });
   });
-  if (subcommand === "revert" && pages.every(({ items }) => items.length === 0))
-    warn(
-      `nothing to revert: no key matches at revision ${from} or ${until} in the space ${context.globals.space ?? "default"}`,
-    );
+  if (subcommand === "revert" && request.ignoreMissing !== true && pages.every(({ items }) => items.length === 0)) {
+    const problem = `no key matches at revision ${from} or ${until} in the space ${context.globals.space ?? "default"}`;
+    const hint = "add --ignore-missing to treat this as success";
+    throw new ProaError("NOT_FOUND", { action: "revert", problem }, { hint });
+  }
   return { selection, from, until, from_time: fromTime, until_time: untilTime };
 }
 
@@ -295,8 +324,10 @@ async function isPrefixOnly(client: Client, key: Uint8Array, revisions: readonly
   return false;
 }
 
-async function latestChange(client: Client, key: Uint8Array, until: number): Promise<number> {
+/** The revision before the latest change of a key. */
+async function previousRevision(client: Client, key: Uint8Array, until: number, request: SpanRequest): Promise<number> {
   const [latest] = (await client.history(key, { below: until + 1, limit: 1 })).versions;
-  if (latest === undefined) throw new ProaError("NOT_FOUND", `The key ${escapeBytes(key)} has no history`);
-  return latest.revision;
+  if (latest !== undefined) return latest.revision - 1;
+  if (request.ignoreMissing === true) return until;
+  throw new ProaError("NOT_FOUND", `The key ${escapeBytes(key)} has no history`);
 }

@@ -13,6 +13,8 @@ import { jsonBytes } from "../../../src/lib/key_text.ts";
 interface RejectedRevert {
   readonly client: Client;
   readonly request: TypedKeys & { readonly dryRun: boolean };
+  /** The options that a suggested revert repeats. */
+  readonly writeOptions: readonly string[];
   /** All of its fields appear in the JSON. */
   readonly span: { readonly from: number; readonly until: number };
 }
@@ -21,6 +23,7 @@ interface RejectedRevert {
 export const skipReasons = {
   conflict: "it has been changed since",
   lease_expired: "its lease has ended",
+  permanent: "its old lease has ended, and its new value has no lease",
   too_large: "its old value exceeds the size limit of the node",
   lock: "it belongs to a lock",
 } as const;
@@ -46,7 +49,7 @@ export async function reportObstacles(
   }
   if (output.mode !== "table") out(jsonLine({ dry_run: request.dryRun || undefined, ...span, obstacles: listed }));
   const subject = obstacles.length === 1 ? "1 key" : `${obstacles.length} keys`;
-  return new ProaError("PRECONDITION_FAILED", `Cannot revert atomically: ${subject} cannot be reverted`, {
+  return new ProaError("PRECONDITION_FAILED", `Cannot revert: ${subject} cannot be restored to revision ${span.from}`, {
     hint: ["nothing was changed; ", ...remedyOf(obstacles, rejected)],
     applied: "no",
   });
@@ -72,20 +75,18 @@ function describeWrite({ item, author = null, timeMs = null, ...version }: KeyVe
   return { text: `it ${writeText(write)}`, json: writeJson(write) };
 }
 
-function remedyOf(obstacles: readonly RevertObstacle[], { request, span }: RejectedRevert): readonly HintPart[] {
-  const partial = "omit --atomic to revert only the other keys";
-  if (obstacles.some(({ outcome }) => outcome === "conflict")) {
-    const wider = `use --rev ${span.from} without --until`;
-    const later = kvCommand("diff", request, ["--rev", span.until]);
-    return [`${wider} to undo the later changes too, or ${partial}; to see the later changes: `, later];
-  }
-  const expired = obstacles.find(({ outcome }) => outcome === "lease_expired");
-  return expired === undefined ? [partial] : [...newLeaseHint(expired.key, span.from), `or ${partial}`];
+function remedyOf(obstacles: readonly RevertObstacle[], rejected: RejectedRevert): readonly HintPart[] {
+  const { request, span, writeOptions } = rejected;
+  const revert = (...options: readonly (string | number)[]) =>
+    kvCommand("revert", request, ["--rev", span.from, ...options, ...writeOptions]);
+  return obstacles.some(({ outcome }) => outcome === "conflict")
+    ? ["to restore the whole earlier state, which also takes back the later changes: ", revert()]
+    : ["to revert only the other keys: ", revert("--until", span.until, "--no-atomic")];
 }
 
 /** A revert cannot know how long the key should live, and a key without its lease would never expire. */
 export function newLeaseHint(key: Uint8Array, revision: number): readonly HintPart[] {
   const read = kvCommand("get", typedKey(key), ["--rev", revision]);
   const write = kvCommand("put", typedKey(key), ["--ttl", "DURATION"], ["-"]);
-  return ["to restore a key with a new time to live: ", read, " | ", write, "; "];
+  return ["to restore a key with a new time to live: ", read, " | ", write];
 }

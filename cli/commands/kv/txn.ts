@@ -7,7 +7,6 @@ import { lineWords, type LineWords } from "../../input/line_words.ts";
 import { readText } from "../../input/text_file.ts";
 import type { RequestOf } from "../index.ts";
 import { deletedRangeOf, deletionBytesOf, eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
-import { coversEveryKey, printUndo } from "./undo.ts";
 import { repeatedName } from "../../input/json_names.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
@@ -28,10 +27,8 @@ export async function txn({ file, must, requestId }: RequestOf<"kv txn">, contex
   const body = (text.trimStart().startsWith("{") ? jsonOf(text) : txnOfLines(text)) as Json<"txn">; // the node checks it
   const outcome = await callKeyRoute(clientOf(context), "POST /v1/txn", { body, requestId }, "run the transaction");
   context.output.result(outcome, () => outcomeText(outcome));
-  const { revision, results } = outcome;
+  const { revision } = outcome;
   const operations = (outcome.succeeded ? body.then : body.else) ?? [];
-  if (results.some((result, at) => result.op === "del" && result.deleted > 0 && selectsEveryKey(operations[at])))
-    printUndo({ prefix: "" }, { from: revision - 1, until: revision, isUnrestricted: true }, context);
   warnOfLargeRevision(await writtenBytesOf(operations, outcome, context), context);
   if (!must || outcome.succeeded) return;
   throw new ProaError("PRECONDITION_FAILED", "A comparison failed, so the transaction ran its else branch", {
@@ -39,11 +36,6 @@ export async function txn({ file, must, requestId }: RequestOf<"kv txn">, contex
     hint: "omit --must to treat this as success",
     revision,
   });
-}
-
-function selectsEveryKey(operation: unknown): boolean {
-  const range = deletedRangeOf(operation);
-  return range !== null && coversEveryKey(range);
 }
 
 /** The size of the watch events of the `operations` that ran. */

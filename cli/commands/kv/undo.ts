@@ -1,26 +1,16 @@
 /** Safeguards for bulk changes: a confirmation prompt, and the command that undoes the change. */
-import { connectedText, noteCommand } from "../../client/suggested_commands.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { stdoutIsTerminal, warn } from "../../output/output.ts";
 import { lookUp } from "./lookup.ts";
 import { kvCommand, type TypedKeys } from "./hints.ts";
 import { Admin } from "../../../src/client/admin.ts";
-import type { KeyRange } from "../../../src/wire/mod.ts";
 
 /** The changes after revision `from`, up to `until`. */
 interface Span {
   readonly from: number;
   readonly until: number;
-  /** Set if keys were deleted without a restriction to a range. */
-  readonly isUnrestricted: boolean;
-  /** Set if the change was all or nothing, as its undo should then be. */
-  readonly isAtomic?: boolean;
-}
-
-/** A single zero byte is the first key, which etcd's users pass as the start. */
-export function coversEveryKey({ start, end }: KeyRange): boolean {
-  return end === null && start.length <= 1 && (start[0] ?? 0) === 0;
 }
 
 /** Asks at a terminal, and throws USAGE unless the reply is yes. Scripts are not asked. */
@@ -30,19 +20,10 @@ export async function confirmEveryKey(action: string, context: Context): Promise
   if (canAsk({ mode: "table" })) await requireConfirmation(`${action} of ${scope}?`);
 }
 
-/**
- * Prints the command that undoes a change. A script gets it only for an unrestricted delete, which an unset variable can
- * cause, and then also with `--quiet`.
- */
-export function printUndo(keys: TypedKeys, span: Span, context: Context): void {
-  const { from, until, isUnrestricted, isAtomic = false } = span;
-  const undo = [
-    "undo: ",
-    kvCommand("revert", keys, ["--rev", from, "--until", until, ...(isAtomic ? ["--atomic"] : [])]),
-  ];
-  const space = context.globals.space ?? "default";
-  if (isInteractive(context)) noteCommand(undo, context);
-  else if (isUnrestricted) warn(`the delete covered every key of the space ${space}; ${connectedText(undo, context)}`);
+/** At a terminal, prints the command that undoes a change. */
+export function printUndo(keys: TypedKeys, { from, until }: Span, context: Context): void {
+  if (isInteractive(context))
+    noteCommand(["undo: ", kvCommand("revert", keys, ["--rev", from, "--until", until])], context);
 }
 
 /** Whether the undo command of every change is printed. */
