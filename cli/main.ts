@@ -8,7 +8,7 @@ import { connectionSettings, globalsInContext } from "./client/contexts.ts";
 import { errorReport, isNegativeAnswer } from "./output/error_report.ts";
 import { traitsOf } from "./parser/command.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
-import { usageError } from "./parser/usage_error.ts";
+import { rejectReturnsInVariables } from "./parser/carriage_returns.ts";
 import { err, out, stdoutReader, warn, warnings } from "./output/output.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
 import type { Selection } from "./client/required_cluster.ts";
@@ -78,18 +78,11 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
   switch (invocation.kind) {
     case "run": {
       const { command, input, globals } = invocation;
+      rejectReturnsInVariables(processContext.env);
       const { env, note } = await selectionFor(invocation, processContext.env);
       const isServer = command.timeLimit === "served";
       const traits = traitsOf(command, input);
       if (traits.endsWithReader) stdoutReader.onClosed = () => process.exit(0);
-      if (command.inSpace !== true && globals.space !== undefined) {
-        const name = `${command.path.join(" ")} with --space`;
-        throw usageError(
-          name,
-          "the command does not apply to a single space",
-          `omit --space; see ${helpCommand(command.path)}`,
-        );
-      }
       const ignoredVariables = {
         ...(isServer && { PROA_TIMEOUT: "" }),
         ...(command.inSpace !== true && { PROA_SPACE: "" }),
@@ -106,7 +99,6 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       const resolved = waits ? (unlessFailed(resolve) ?? given) : resolve();
       const space = command.inSpace === true ? resolved.space : null;
       let context = createContext({ ...processContext, env, globals: { ...resolved, space } });
-      for (const warning of invocation.warnings) warn(warning);
       if (note !== null) context.output.note(note);
       if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
       if (resolved.connection !== undefined) context.output.trace(`using ${connectionVariable}`);
@@ -121,8 +113,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       try {
         const credentials = await authenticate(context, { ...traits, isNode: command.runsNode === true });
         const authentication = { ...credentials, clusterId: globals.clusterId };
-        const explicitSpace = globals.space === env["PROA_SPACE"] ? undefined : globals.space;
-        const flags = { credentialFlags: globals, explicitSpace };
+        const flags = { credentialFlags: globals, explicitSpace: globals.space };
         context = { ...context, ...flags, authentication, resolveGlobals: resolve, earlierContexts };
         if (command.timeLimit === "own") stopTimer?.();
         return await runCommand(command, input, context);
@@ -182,10 +173,6 @@ async function selectionFor(
   env: Environment,
 ): Promise<Selection> {
   if (globals.clusterId === undefined) return { env, note: null };
-  if (!traitsOf(command, input).connects) {
-    const name = `${command.path.join(" ")} with --cluster-id`;
-    throw usageError(name, "the command connects to no cluster", `omit --cluster-id; see ${helpCommand(command.path)}`);
-  }
   // A program inherits the shell's variables, so it would not follow its command to a context that only the search has chosen.
   const startsProgram = { ...input.args, ...input.options }[command.programIn ?? ""] !== undefined;
   if (startsProgram && globals.endpoints === undefined && globals.context === undefined) return { env, note: null };

@@ -48,6 +48,8 @@ export interface Command<
    * work on local files or start their own nodes, and ignore the current context.
    */
   readonly connects?: Trait;
+  /** The connection options that the command reads although it does not connect. The parser rejects the others. */
+  readonly readsConnection?: readonly ConnectionOption[];
   /** Whether the command prompts for a missing password of `--user`. Default: whether it `connects`. */
   readonly asksPassword?: Trait;
   /** Whether the process becomes a node, which has its own certificates and uses credentials only to join. */
@@ -76,6 +78,10 @@ export interface Command<
   /** What the shell completes for a placeholder such as `id`, whose meaning depends on the command. Null: nothing. */
   readonly completes?: Readonly<Record<string, "leases" | "nodes" | "spaces" | null>>;
 }
+
+/** The global options that select a cluster, or authenticate to it. */
+export const connectionOptions = ["endpoints", "context", "clusterId", "ca", "cert", "key", "user"] as const;
+export type ConnectionOption = (typeof connectionOptions)[number];
 
 /** A property of a command that may depend on its parsed arguments and options. */
 export type Trait = boolean | ((request: Readonly<Record<string, unknown>>) => boolean);
@@ -128,12 +134,9 @@ export interface OptionSpec<T = unknown> {
   readonly defaultText: string | null;
   /** The allowed values, if there are only a few. */
   readonly words: readonly string[];
-  /**
-   * What happens if the option is given with different values. `accumulate`: `read` uses all of them. `warn`: the last
-   * one is used, with a warning. `reject`: a usage error. The default follows from the placeholder: see
-   * {@link repeatRuleOf}.
-   */
-  readonly onRepeat?: "accumulate" | "warn" | "reject";
+  /** Set if `read` uses all values of a repeated option. Otherwise the parser rejects different values. */
+  readonly accumulates?: true;
+  readonly onRepeat?: "reject";
   /** Receives one text per occurrence of the option; an empty text for an omitted value. */
   read(texts: readonly string[]): T;
 }
@@ -161,18 +164,6 @@ export function traitsOf(declared: Command, input?: Input<ArgumentSpecs, OptionS
     endsWithReader: holds(declared.endsWithReader ?? false),
     runsLong: holds(declared.runsLong ?? declared.timeLimit === "step"),
   };
-}
-
-/** Ignoring one of two inputs gives a wrong result. A file that is only a setting must be declared {@link overridable}. */
-const inputPlaceholders = ["file", "path", "document"];
-/** A user may expect the command to act on each of several such values. */
-const subjectPlaceholders = ["directory", "key", "command"];
-
-/** What happens if the option has different values, of which `value` is the result. Null: the last one is used silently. */
-export function repeatRuleOf({ onRepeat, placeholder }: OptionSpec, value: unknown): OptionSpec["onRepeat"] | null {
-  if (onRepeat !== undefined) return onRepeat;
-  if (inputPlaceholders.includes(placeholder ?? "")) return "reject";
-  return Array.isArray(value) || subjectPlaceholders.includes(placeholder ?? "") ? "warn" : null;
 }
 
 /** An argument that must be given. */
@@ -217,7 +208,7 @@ interface OptionDetail {
   readonly defaultText?: string;
 }
 
-/** An option with a value; undefined when left out. If it is repeated, the last value counts, unless lists accumulate. */
+/** An option with a value; undefined when left out. The values of a repeated list accumulate. */
 export function option<T>(
   placeholder: string,
   parse: Parse<T>,
@@ -231,7 +222,7 @@ export function option<T>(
     valueOptional: false,
     defaultText: detail.defaultText ?? null,
     words: parse.words ?? [],
-    ...(parse.separator !== undefined && { onRepeat: "accumulate" }),
+    ...(parse.separator !== undefined && { accumulates: true }),
     read: (texts) => {
       const last = texts.at(-1);
       return last === undefined ? undefined : parse(parse.separator === undefined ? last : texts.join(parse.separator));
@@ -247,12 +238,11 @@ export function repeatable<T>(
   detail: OptionDetail = {},
 ): OptionSpec<readonly T[]> {
   const spec = option(placeholder, parse, description, detail);
-  return { ...spec, onRepeat: "accumulate", read: (texts) => texts.map((text) => parse(text)) };
+  return { ...spec, accumulates: true, read: (texts) => texts.map((text) => parse(text)) };
 }
 
-/** An option of which a later value replaces an earlier one, with a warning. */
 export function overridable<T>(spec: OptionSpec<T>): OptionSpec<T> {
-  return { ...spec, onRepeat: "warn" };
+  return spec;
 }
 
 /** An option with a value, whose default is written as the user would write it. */

@@ -5,12 +5,13 @@
 import { Command as Parser, Option } from "@commander-js/extra-typings";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { resolveAliases, shortForms } from "./aliases.ts";
-import { InvalidValueError, kebabCase, repeatRuleOf } from "./command.ts";
+import { rejectReturnsInWords } from "./carriage_returns.ts";
+import { connectionOptions, InvalidValueError, kebabCase, traitsOf } from "./command.ts";
 import type { ArgumentSpecs, Command, Input, OptionSpec, OptionSpecs } from "./command.ts";
 import { attachDashedValues, hasFlagBeforeNumber, isShortGroup } from "./dashed_values.ts";
 import { globalOptions, type GlobalInput } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
-import { checkProgramWords } from "./program_words.ts";
+import { splitAtProgram } from "./program_words.ts";
 import {
   adviceFor,
   correctedCommand,
@@ -21,7 +22,6 @@ import {
   type LineChecks,
 } from "./synonyms.ts";
 import { usageError } from "./usage_error.ts";
-import { warn } from "../output/output.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError, unlessFailed, errorWithout } from "../../src/lib/errors.ts";
 import { similarWords } from "../../src/lib/suggestion.ts";
@@ -35,8 +35,6 @@ export type Invocation =
       readonly command: Command;
       readonly input: Input<ArgumentSpecs, OptionSpecs>;
       readonly globals: GlobalInput;
-      /** One message for each option of which only the last value is used. */
-      readonly warnings: readonly string[];
     }
   /** Help for `path`: a command, a group, or the overview if it is empty. The path may not exist. */
   | { readonly kind: "help"; readonly path: readonly string[] }
@@ -58,10 +56,14 @@ export function parseCommandLine(argv: readonly string[], table: readonly Comman
       return repeatableLine(line, suggested.kind === "run" ? suggested : null);
     },
   };
-  for (const warning of checkProgramWords(exactArgv, table, checks.accepts)) warn(warning);
-  const invocation = parse(argv, table, checks);
+  const parseWords = (words: readonly string[]): Invocation => {
+    const { own, program } = splitAtProgram(words, table);
+    rejectReturnsInWords(own);
+    return parse([...own, ...program], table, checks);
+  };
+  const invocation = parseWords(argv);
   if (exactArgv === argv || invocation.kind !== "run" || invocation.command.programIn === undefined) return invocation;
-  const exact = parse(exactArgv, table, checks);
+  const exact = parseWords(exactArgv);
   assert(exact.kind === "run", "invalid UTF-8 changed the meaning of a command line");
   const { input } = invocation;
   const name = invocation.command.programIn;
@@ -343,33 +345,37 @@ function invocationOf(command: Command, parser: CommandUnknownOpts, root: Comman
   const args: Record<string, unknown> = {};
   Object.entries(command.args).forEach(([name, spec], at) => {
     const typed = parser.args.slice(at, spec.arity === "rest" ? undefined : at + 1);
-    args[name] = readValue({ path, label: `<${kebabCase(name)}>`, typed }, (texts) => spec.read(texts));
+    args[name] = readValue({ path, name, label: `<${kebabCase(name)}>`, typed }, (texts) => spec.read(texts));
   });
   const input = { args, options: readOptions({ path, specs: options }, parser) };
-  return { kind: "run", command, input, globals: readGlobals(root), warnings: checkRepeats(command, parser, input) };
+  const globals = readGlobals(root);
+  rejectIgnoredGlobals(command, input, globals);
+  return { kind: "run", command, input, globals };
 }
 
-/** By placeholder. */
-const repeatHints: Readonly<Record<string, string>> = {
-  file: "the command reads only one such file",
-  text: "join the texts into one value",
+/** The user may expect such a command to act on the cluster or the space that the option names. */
+function rejectIgnoredGlobals(command: Command, input: Input<ArgumentSpecs, OptionSpecs>, globals: GlobalInput): void {
+  const {
+    path,
+    options,
+    readsConnection = command.runsNode ? ["context", "user"] : (pending[path.join(" ")] ?? []),
+  } = command;
+  const reject = (name: string, reason: string): never => {
+    const flag = `--${kebabCase(name)}`;
+    throw usageError(`${path.join(" ")} with ${flag}`, reason, `omit ${flag}; see ${helpCommand(path)}`);
+  };
+  if (globals.space !== undefined && command.inSpace !== true)
+    reject("space", "the command does not apply to a single space");
+  if (traitsOf(command, input).connects) return;
+  for (const name of connectionOptions)
+    if (globals[name] !== undefined && !(name in options) && !readsConnection.includes(name))
+      reject(name, "the command connects to no cluster");
+}
+
+const pending: Readonly<Record<string, readonly string[]>> = {
+  "context add": ["endpoints", "context", "ca", "cert", "key", "user"],
+  "cert show": ["context", "cert"],
 };
-
-/** Applies each option's `onRepeat` rule, and returns the warnings. Global options override each other silently. */
-function checkRepeats(
-  { path, options }: Command,
-  parser: CommandUnknownOpts,
-  input: Input<ArgumentSpecs, OptionSpecs>,
-): readonly string[] {
-  return Object.entries(options).flatMap(([name, spec]) => {
-    if (new Set(textsOf(parser, name)).size < 2) return [];
-    const rule = repeatRuleOf(spec, input.options[name]);
-    const errorText = `--${kebabCase(name)} was given more than once`;
-    const hint = repeatHints[spec.placeholder ?? ""] ?? "run the command once for each value";
-    if (rule === "reject") throw usageError(path.join(" "), errorText, hint);
-    return rule === "warn" ? [`${errorText}; only the last value is used`] : [];
-  });
-}
 
 /** Includes the texts that the group or the root consumed for an option of the same name. */
 function textsOf(parser: CommandUnknownOpts, name: string): readonly string[] {
@@ -381,33 +387,57 @@ function readGlobals(root: CommandUnknownOpts): GlobalInput {
   return readOptions({ path: [], specs: globalOptions }, root);
 }
 
+/** By placeholder. */
+const repeatHints: Readonly<Record<string, string>> = {
+  file: "the command reads only one such file",
+  text: "join the texts into one value",
+  ...Object.fromEntries(["list", "ids", "nodes"].map((name) => [name, "write the whole list as one value"])),
+};
+
 function readOptions<O extends OptionSpecs>(
   { path, specs }: { readonly path: readonly string[]; readonly specs: O },
   parser: CommandUnknownOpts,
 ): Input<ArgumentSpecs, O>["options"] {
   const values = Object.entries(specs).map(([name, spec]) => {
     const typed = textsOf(parser, name);
-    const source = { path, label: `--${kebabCase(name)}`, typed, isAccumulated: spec.onRepeat === "accumulate" };
+    const label = `--${kebabCase(name)}`;
+    if (spec.accumulates !== true && new Set(typed).size > 1) {
+      const hint = repeatHints[spec.placeholder ?? ""] ?? `give ${label} once, or run one command for each value`;
+      throw syntaxError(`${label} was given more than once`, hint);
+    }
+    const source = { path, name, label, typed, isBareAllowed: spec.placeholder === null || spec.valueOptional };
     return [name, readValue(source, (texts) => spec.read(texts))];
   });
   return Object.fromEntries(values) as Input<ArgumentSpecs, O>["options"]; // each value comes from the spec of its name
 }
 
+/**
+ * The arguments and options for which the empty text has a meaning of its own, or whose command checks it. Any other
+ * empty text probably comes from an unset variable, and must not select a default.
+ */
+const emptyTextNames = new Set([
+  ...["key", "prefix", "start", "end", "search", "value", "default", "keyColumn", "valueColumn"],
+  ...["cmd", "line", "flags"],
+]);
+
 function readValue<T>(
   source: {
     readonly path: readonly string[];
+    readonly name: string;
     readonly label: string;
     readonly typed: readonly string[];
-    readonly isAccumulated?: boolean;
+    /** Set for an option that needs no value, and then has an empty text. */
+    readonly isBareAllowed?: boolean;
   },
   read: (texts: readonly string[]) => T,
 ): T {
   try {
-    return read(source.typed);
+    const value = read(source.typed);
+    if (!source.typed.includes("") || source.isBareAllowed === true || emptyTextNames.has(source.name)) return value;
+    throw new InvalidValueError("it is empty, perhaps because a variable is not set");
   } catch (error) {
     if (!(error instanceof InvalidValueError)) throw errorWithout(error, secretsIn(source.typed));
-    const shown = source.isAccumulated === true ? source.typed : source.typed.slice(-1);
-    const values = shown.map((text) => JSON.stringify(text)).join(", ");
+    const values = [...new Set(source.typed)].map((text) => JSON.stringify(text)).join(", ");
     throw new ProaError("USAGE", `Cannot use ${source.label} ${values}: ${error.message}`, {
       hint: `see ${helpCommand(source.path)}`,
       secrets: source.typed.flatMap(secretsInRejected),

@@ -8,7 +8,7 @@ const omittedPrefix = "\0";
 
 /** The option; true if it has no value. */
 export function prefixOption(description: string): OptionSpec<string | true | undefined> {
-  return { ...option("prefix", (text) => text === omittedPrefix || text, description), onRepeat: "warn" };
+  return option("prefix", (text) => text === omittedPrefix || text, description);
 }
 
 /** The command line with each lone `--prefix` marked: one at the end, or before another option. */

@@ -19,10 +19,10 @@ export const jobMutants: readonly Mutant[] = [
     find: "this.arguments.at(at - words.length);",
     replace: `this.arguments.findLast((each) => String(each).replaceAll("\\uFFFD", "") === word.replaceAll("\\uFFFD", ""));`,
   }),
-  edge("a lock takes the short options of its program", words, {
+  edge("a lock passes its own options to its program", words, {
     file: "cli/parser/program_words.ts",
-    find: "if (short !== undefined) {",
-    replace: "if (false) {",
+    find: "if (ambiguous === undefined) return",
+    replace: "if (true) return",
   }),
   edge("jobs with different periods share one claim", periods, {
     file: "src/client/once_per.ts",

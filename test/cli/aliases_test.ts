@@ -85,9 +85,8 @@ test("a suggested line starts a program only if the program follows --", () => {
       return error instanceof ProaError ? (error.hint ?? "") : String(error);
     }
   };
-  for (const line of ["elect web me", "mutex web me", "acquire web me", "LOCK web me", "rn me", "lock web me --tll 5s"])
+  for (const line of ["elect web me", "mutex web me", "acquire web me", "LOCK web me", "rn me"])
     expect(hintOf(line)).not.toMatch(/proa (?:lock|run) .*\bme\b/);
-  expect(hintOf("lock web me --tll 5s")).toMatch(/^did you mean --ttl\? .*: proa lock web -- PROGRAM …$/);
   expect(hintOf("elect web me")).toContain("proa lock web -- PROGRAM");
   expect(hintOf("mutex web -- make")).toEndWith("proa lock web -- make");
   expect(hintOf("rn -- make")).toEndWith("proa run -- make");

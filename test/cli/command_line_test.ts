@@ -86,10 +86,6 @@ describe("the command-line parser", () => {
     expect(meaning("box", "put", "k", "--watch")).toEqual(boxPut({}, { watch: 1000 }));
   });
 
-  test("uses the last value of a repeated option", () => {
-    expect(meaning("box", "put", "k", "--level", "4", "--level", "5")).toEqual(boxPut({}, { level: 5 }));
-  });
-
   test("stops parsing options at --, wherever the options appear", () => {
     for (const argv of [
       ["box", "put", "--", "-k", "--force"],
@@ -336,27 +332,6 @@ function commandsIn(line: string): readonly (readonly string[])[] {
     .filter(([program]) => program === "proa")
     .map((words) => words.slice(1));
 }
-
-test("a repeated option accumulates, warns or fails, and only a single value or --endpoints is replaced silently", () => {
-  const parsed = (line: string) => {
-    const invocation = parseCommandLine(line.split(" "), commands);
-    if (invocation.kind !== "run") throw new Error(invocation.kind);
-    return { ...invocation, options: invocation.input.options };
-  };
-  expect(parsed("user add ada --role a,b --role c").options["role"]).toEqual(["a", "b", "c"]);
-  expect(parsed("cluster events --kinds a --kinds b").options["kinds"]).toEqual(["a", "b"]);
-  expect(parsed("node start --tls-san a --tls-san b;c").options["tlsSan"]).toEqual(["a", "b", "c"]);
-  for (const line of ["user add a --role a --role b", "run --prefix a --prefix b", "ls --limit 1 --limit 2"])
-    expect(parsed(line).warnings).toEqual([]);
-  const { globals, warnings } = parsed("get k -e a:1 -e b:1");
-  expect([globals.endpoints, warnings]).toEqual([["b:1"], []]);
-  expect(parsed("space create s --voters 1 --voters 2").options["voters"]).toEqual([2]);
-  for (const line of ["space create s --voters 1 --voters 2", "ls --prefix 1 --prefix 2", "bench --loss 1 --loss 2"])
-    expect(parsed(line).warnings.join()).toContain("only the last value is used");
-  expect(() => parsed("del --prefix a --prefix b")).toThrow("--prefix was given more than once");
-  expect(() => parsed("kv revert --prefix a --prefix b")).toThrow("--prefix was given more than once");
-  expect(parsed("del --prefix a --prefix a").options["prefix"]).toBe("a");
-});
 
 test("the overview lists every command once under a topic, and the first steps are valid commands", () => {
   const topics = topicsOf(commands);

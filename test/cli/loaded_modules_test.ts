@@ -113,10 +113,3 @@ test("an alias, a group or an option's value names no daily command", async () =
   for (const line of ["kv list", "wait up", "kv", "locks", "--context get status", "--context get", "--plan get a"])
     expect([line, await dailyCommandIn(splitWords(line))]).toEqual([line, undefined]);
 });
-
-test("a warning of the parser is printed once, also before an error", async () => {
-  for (const line of ["lock job true --ttl 5M --holders 0", "lock job true --ttl 5M --holders 2 --once-per 1h"]) {
-    const { status, stderr } = await proa(line.split(" "));
-    expect([status, stderr.match(/warning: the program does not get|warning: 5M/g)?.length]).toEqual([2, 2]);
-  }
-});

@@ -1,4 +1,4 @@
-/** No command drops a repeated input silently, and a repeated setting still overrides. The cases come from the command table. */
+/** No command ignores an option, a repeated option or an empty value. The cases come from the command table. */
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,59 +6,69 @@ import { readFlags } from "../../cli/commands/etcd/sources.ts";
 import { commands } from "../../cli/commands/index.ts";
 import { type Command, kebabCase } from "../../cli/parser/command.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
+import { globalOptions } from "../../cli/parser/global_options.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { commandsWith } from "./in_process.ts";
 
-const sampleArguments = { links: "1-2", delay: "1s", share: "1%" };
+const sampleArguments = { links: "1-2", delay: "1s", share: "1%", ttl: "1s" };
+const proa = commandsWith({});
 
-/** What the parser does with an option that is given once for each value. */
-function outcomeOf({ path, args }: Command, name: string, values: readonly string[]): string {
+/** Parses the command with an option that is given once for each value. */
+function parseWith({ path, args }: Command, name: string, values: readonly string[]) {
   const required = Object.entries(args)
     .filter(([, { arity }]) => arity === "required")
     .map(([argument, { words }]) => words[0] ?? sampleArguments[argument] ?? "1");
-  const line = [...path, ...required, ...values.flatMap((value) => [`--${kebabCase(name)}`, value])];
-  try {
-    const { input, warnings } = parseCommandLine(line, commands);
-    if (warnings.length > 0) return "warns";
-    const used = JSON.stringify(input.options[name]);
-    return values.every((value) => used.includes(value)) ? "uses all" : "uses the last";
-  } catch (error) {
-    if (!error.message.endsWith("was given more than once")) throw error;
-    return "rejects";
-  }
+  return parseCommandLine([...path, ...required, ...values.map((value) => `--${kebabCase(name)}=${value}`)], commands);
 }
 
-const options = commands.flatMap((command) =>
-  Object.entries(command.options).map(([name, { placeholder }]) => ({
-    command,
-    name,
-    placeholder,
-    title: `${command.path.join(" ")} --${kebabCase(name)}`,
-  })),
-);
+const get = commands.find(({ path }) => path.join(" ") === "kv get");
+const options = [
+  ...commands.flatMap((command) => Object.entries(command.options).map(([name, spec]) => ({ command, name, spec }))),
+  ...Object.entries(globalOptions).map(([name, spec]) => ({ command: get, name, spec })),
+].filter(({ command, spec }) => spec.placeholder !== null && command.hasOwnParser !== true);
 
-test("no command silently drops the first of two files, directories, prefixes, keys or commands", () => {
-  const named = options.filter(({ placeholder }) =>
-    /^(?:file|path|directory|document|prefix|keys?|command)$/.test(placeholder),
-  );
-  expect(named.length).toBeGreaterThan(80);
-  for (const { command, name, title } of named) {
-    const outcome = outcomeOf(command, name, ["first", "second"]);
-    expect(outcome, title).not.toBe("uses the last");
-    if (["file", "fromFile", "document"].includes(name)) expect(outcome, title).not.toBe("warns");
-    expect(outcomeOf(command, name, ["same", "same"]), title).toBe("uses all");
-  }
+test("every option with different values accumulates or is rejected", () => {
+  for (const { command, name, spec } of options.filter(({ spec }) => spec.accumulates !== true))
+    expect(() => parseWith(command, name, ["1", "2"]), `${command.path.join(" ")} ${spec.description}`).toThrow(
+      `--${kebabCase(name)} was given more than once`,
+    );
+  const optionsOf = (line: string) => parseCommandLine(line.split(" "), commands).input.options;
+  expect(optionsOf("user add ada --role a,b --role c").role).toEqual(["a", "b", "c"]);
+  expect(optionsOf("node start --tls-san a --tls-san b;c").tlsSan).toEqual(["a", "b", "c"]);
+  expect(optionsOf("run --prefix a/ --prefix b/").prefix).toEqual(["a/", "b/"]);
+  expect(optionsOf("del --prefix a --prefix a -q -q --space s --space s").prefix).toBe("a");
 });
 
-test("a later value overrides a duration, a file that is a setting, and a global option", () => {
-  for (const { command, name, title, placeholder } of options) {
-    if (name === "ttl" && placeholder === "duration")
-      expect(outcomeOf(command, name, ["10m", "20m"]), title).toBe("uses the last");
-    if (name === "config" || (command.runsNode && placeholder === "file"))
-      expect(outcomeOf(command, name, ["first", "second"]), title).toBe("warns");
-  }
-  const line = "get k --timeout 1s --cert first --timeout 2s --cert second".split(" ");
-  expect(parseCommandLine(line, commands)).toMatchObject({ globals: { timeout: 2000, cert: "second" }, warnings: [] });
+test("an empty value never selects a default", async () => {
+  const meaningful = ["prefix", "start", "end", "key", "search", "value", "default", "keyColumn", "valueColumn"];
+  for (const { command, name } of options.filter(({ name, spec }) => !meaningful.includes(name) && !spec.valueOptional))
+    expect(() => parseWith(command, name, [""]), `${command.path.join(" ")} ${name}`).toThrow(/"": |empty/);
+  for (const line of ["lock '' -- true", "locks ''", "context use ''", "backup ls ''", "get a --context ''"])
+    expect(await proa(`proa ${line}`)).toMatch(/it is empty.*exit 2$/s);
+});
+
+test("a command that does not connect rejects the options of a connection, but not their variables", async () => {
+  for (const flag of ["-e a:1", "--context a", "--cluster-id aaaaaa", "--ca a", "--cert a", "--key a", "--user a"])
+    for (const command of ["backup restore file", "backup ls .", "log verify .", "demo status", "node stop"])
+      expect(await proa(`proa ${command} ${flag}`)).toMatch(/connects to no cluster.*exit 2$/s);
+  expect(await proa("proa node start -e a:1")).toMatch(/connects to no cluster.*exit 2$/s);
+  expect(await proa("PROA_ENDPOINTS=a:1 proa version")).not.toContain("exit 2");
+  for (const line of [
+    "context add a -e a:1 --user a --cert a",
+    "node start --user a --cert a",
+    "cert show --context a",
+  ])
+    expect(parseCommandLine(line.split(" "), commands).kind).toBe("run");
+});
+
+test("a carriage return from a script with CRLF is rejected, except in the words of a program", async () => {
+  const parse = (line: string) => parseCommandLine(line.split(" "), commands);
+  for (const line of ["put k v\r", "put app\r/k v", "ls --json\r", "status\r", "lock a\r -- true", "put k -- -v\r"])
+    expect(() => parse(line), line).toThrow("contains a carriage return");
+  expect(parse("put k a\r\nb").input.args.value).toBe("a\r\nb");
+  expect(parse("lock a printf b\r").input.args.cmd).toEqual(["printf", "b\r"]);
+  for (const name of ["PROA_DATA", "PROA_USER", "PROA_PASSWORD"])
+    expect(await commandsWith({ env: { [name]: "a\r" } })("proa version")).toMatch(/carriage return.*CRLF.*exit 2$/s);
 });
 
 test("an import rejects a path together with stdin", async () => {

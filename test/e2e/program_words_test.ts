@@ -1,74 +1,43 @@
-/** The hints about the words after a program. test/long/generated checks which words reach the program. */
+/** The words after a program without `--`. test/long/generated tries many more lines. */
 import { expect, test } from "bun:test";
-import { splitLine } from "../../cli/input/shell_words.ts";
-import { proa } from "../cli/in_process.ts";
+import { commandsWith } from "../cli/in_process.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { PATH } from "../helpers/binary.ts";
-import { type Finished, run } from "../helpers/run.ts";
-
-const show = "printf %s,";
+import { run } from "../helpers/run.ts";
 
 const bash = (endpoint: string, line: string) => run("bash", ["-c", line], { env: { PATH, PROA_ENDPOINTS: endpoint } });
 /** Runs a line that starts no program. */
-const parse = (line: string) => proa(splitLine(line, "bash").words);
+const refusalOf = commandsWith({});
 
-/** The commands in the hint for a line that must be refused. */
-function spellingsOf({ status, stdout, stderr }: Finished): string[] {
-  expect({ status, stdout }, stderr).toEqual({ status: 2, stdout: "" });
-  return [...stderr.matchAll(/: (proa [^;\n]* -- [^;\n]*)/g)].map(([, command = ""]) => command);
-}
-
-test("a short option after the program is refused, and each suggested spelling works", () =>
+test("a program gets every word after its name, including a later --", () =>
   withSingleNode(async ({ endpoint }) => {
-    for (const [refused, ...outputs] of [
-      [await parse(`lock a ${show} -n 4 'b c'`), "-n,4,b c,", "b c,"],
-      [await parse(`-q lock -qn 2 a --ttl=9s ${show} -qn4 -x`), "-qn4,-x,", "-x,"],
-      [await parse(`run --prefix a/ ${show} -v --restart -- -q`), "-v,--restart,--,-q,", "-q,"],
-      [await parse(`lock a ${show} -name $'b\\n\\'c'`), "-name,b\n'c,"],
-      [await parse(`lock a --no-wait ${show} -E 3 b`), "-E,3,b,", "b,"],
-      [await parse(`lock a ${show} -e`), "-e,"],
-      [await bash(endpoint, `echo lock a ${show} -q b | proa shell`), "-q,b,", "b,"],
-    ] as const) {
-      const printed = [];
-      for (const spelling of spellingsOf(refused)) printed.push((await bash(endpoint, spelling)).stdout);
-      expect(printed, refused.stderr).toEqual(outputs);
-    }
-    for (const flag of ["-h", "-V"])
-      expect(spellingsOf(await parse(`lock a df ${flag}`))).toEqual([
-        `proa lock a -- df ${flag}`,
-        `proa lock a ${flag} -- df`,
-      ]);
+    for (const start of ["lock a", "run --register a", "lock -- -a"])
+      expect((await bash(endpoint, `proa ${start} printf %s, -x --force -- main`)).stdout).toBe("-x,--force,--,main,");
   }));
 
-test("--help after the program is read by proa, with a warning", async () => {
-  const { status, stdout, stderr } = await parse(`lock a ${show} --help`);
-  expect([status, stdout]).toEqual([0, expect.stringContaining("Usage")]);
-  expect(stderr).toContain("the program does not get --help,");
+test("an option of proa after the program is refused", async () => {
+  for (const words of ["--timeout 30s", "--space=a", "-n 4", "-qn4", "--help", "-- --no-wait"])
+    expect(await refusalOf(`proa lock a job ${words}`)).toMatch(
+      /option of proa.*NAME \[OPTIONS\] -- PROGRAM.*exit 2$/s,
+    );
+  expect(await refusalOf("proa run --prefix a/ job --restart")).toMatch(/--restart follows the program.*exit 2$/s);
+});
+
+test("a line from which an unset variable has removed a word is refused", async () => {
+  expect(await refusalOf("proa lock -- nice job")).toMatch(/NAME is missing before --.*exit 2$/s);
+  expect(await refusalOf("proa run --register a --value -- nice job")).toMatch(/--value needs a value.*exit 2$/s);
 });
 
 test("the -n of flock gets a hint", async () => {
-  expect((await parse("lock -n job -- true")).stderr).toContain("--no-wait");
+  expect(await refusalOf("proa lock -n job -- true")).toContain("--no-wait");
 });
 
-test("a refusal repeats no password or token", async () => {
-  for (const words of [
-    "--user ada:hunter2 true -v --user=bob:hunter2",
-    "true -v -u ada:hunter2 --token hunter2 DB_PASSWORD=hunter2 'Authorization: Bearer hunter2' db://a:hunter2@b",
-    "true --password=hunter2",
-    "mysql -phunter2",
-    "job -Z hunter2",
-    "sshpass -p hunter2 ssh -v",
-    "redis-cli -h db -a hunter2",
-  ]) {
-    const { stderr } = await parse(`lock a ${words}`);
-    expect(stderr).toContain(" -- ");
-    expect(stderr).not.toContain("hunter2");
-  }
+test("a refusal repeats no password", async () => {
+  for (const words of ["--user ada:hunter2 true --user=bob:hunter2", "sshpass -p hunter2 ssh -v", "job -ehunter2"])
+    expect(await refusalOf(`proa lock a ${words}`)).toMatch(/^(?!.*hunter2).*exit 2$/s);
 });
 
-test("a suggested spelling keeps invalid UTF-8, and proa shell rejects it", () =>
+test("proa shell rejects a program with invalid UTF-8", () =>
   withSingleNode(async ({ endpoint }) => {
-    const [spelling] = spellingsOf(await bash(endpoint, `proa lock a ${show} $'\\xe9' -q`));
-    expect((await bash(endpoint, `${spelling} | od -An -tx1 | tr -d ' \\n'`)).stdout).toBe("e92c2d712c");
-    expect((await bash(endpoint, `echo lock a -- ${show} $'\\xe9' | proa shell`)).stdout).toBe("");
+    expect((await bash(endpoint, `echo lock a -- printf %s $'\\xe9' | proa shell`)).stdout).toBe("");
   }));

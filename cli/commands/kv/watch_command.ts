@@ -1,5 +1,5 @@
 /** `proa kv watch`: following changes. */
-import { command, flag, option, optional, optionOr, overridable } from "../../parser/command.ts";
+import { command, flag, option, optional, optionOr } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
@@ -32,8 +32,8 @@ export const watchCommand = command({
     only: option("kind", choice("put", "delete"), "only puts, or only deletes"),
     prev: flag("include the previous value"),
     count: option("number", integer(1), "end after this many events"),
-    cursor: overridable(option("path", text, "save the position in this file, and resume from it")),
-    write: overridable(option("path", pathText, "keep this file, or with --prefix this directory, current")),
+    cursor: option("path", text, "save the position in this file, and resume from it"),
+    write: option("path", pathText, "keep this file, or with --prefix this directory, current"),
     exec: option("command", text, "run this for each event instead of printing it; with --write, after files change"),
     retries: optionOr("number", integer(0), "0", "with --exec: how often to retry a failed command"),
     retryPause: optionOr("duration", duration, "1s", "with --retries: how long to wait before each try"),

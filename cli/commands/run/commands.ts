@@ -18,7 +18,7 @@ const run = command({
   options: {
     prefix: {
       ...prefix,
-      onRepeat: "accumulate",
+      accumulates: true,
       read: (texts: readonly string[]) => texts.map((each) => prefix.read([each])),
     },
     restart: flag("restart the program when a variable changes"),

@@ -64,12 +64,15 @@ export async function shell(_request: unknown, context: Context): Promise<void> 
   if ((await prompt.run()) === "interrupt") process.exit(exitOfSignal.SIGINT);
 }
 
-/** Passes the `--cluster-id` of the session on to a command that connects. */
+/** Passes the `--cluster-id` of the session on to a command that connects, unless the command names that cluster itself. */
 function clusterFlagOf(words: readonly string[], { authentication: { clusterId } }: Context): readonly string[] {
   if (clusterId === undefined) return [];
   const invocation = unlessFailed(() => parseCommandLine(words, commands));
-  const connects = invocation?.kind === "run" && traitsOf(invocation.command, invocation.input).connects;
-  return connects ? ["--cluster-id", clusterId] : [];
+  if (invocation?.kind !== "run" || !traitsOf(invocation.command, invocation.input).connects) return [];
+  const [id = "", lineage] = invocation.globals.clusterId?.split("-") ?? [];
+  const [ownId = "", ownLineage] = clusterId.split("-");
+  const agree = (a = "", b = ""): boolean => a.startsWith(b) || b.startsWith(a);
+  return id !== "" && agree(id, ownId) && agree(lineage, ownLineage) ? [] : ["--cluster-id", clusterId];
 }
 
 /** The value of `--endpoints`; null without it, or if the command is invalid and so connects nowhere. */

@@ -15,8 +15,6 @@ export interface JobLine {
   readonly argv: Words;
   /** The words that the program must get; null if proa must refuse the line. */
   readonly passed: Words | null;
-  /** The long options after the program, with their values, and `--`. proa reads them, and must warn. */
-  readonly taken: readonly Words[];
 }
 
 export const jobCommands: readonly Command[] = commands.filter(({ programIn }) => programIn !== undefined);
@@ -65,8 +63,8 @@ export function jobLines(command: Command, start: Words, option: fc.Arbitrary<Wo
   return fc
     .record({
       // An option before the command makes the parser much slower.
-      first: fc.oneof({ arbitrary: fc.constant([]), weight: 12 }, fc.constantFrom(["--color", "never"], ["-q"])),
-      options: fc.array(option, { maxLength: 2 }),
+      first: fc.oneof({ arbitrary: fc.constant([]), weight: 12 }, fc.constantFrom(["--verbose"], ["-q"])),
+      options: fc.uniqueArray(option, { maxLength: 2, selector: ([word]) => nameOf(command, word) }),
       isSeparated: fc.boolean(),
       suffix: fc.oneof({ withCrossShrink: true }, fc.constant(""), byteWord),
       args: fc.array(words, { maxLength: 4 }),
@@ -74,14 +72,19 @@ export function jobLines(command: Command, start: Words, option: fc.Arbitrary<Wo
     .map(({ first, options, isSeparated, suffix, args }) => {
       const own = [...first, ...start, ...options.flat()];
       const job = [`./job${suffix}`, ...args.flat()];
-      const line = { own, job, passed: job, taken: [] };
+      const line = { own, job, passed: job };
       if (takesShellLine(command)) {
         const exec = [`--${command.programIn}`, shellLineOf(job)];
         return { ...line, argv: [...own, ...(isSeparated ? exec : [exec.join("=")])] };
       }
       if (isSeparated) return { ...line, argv: [...own, "--", ...job] };
-      return { ...line, argv: [...own, ...job], ...withoutSeparator(command, own, job) };
+      return { ...line, argv: [...own, ...job], passed: job.some((word) => isOptionOf(command, word)) ? null : job };
     });
+}
+
+/** The long spelling of the option with which `word` begins. */
+function nameOf(command: Command, word: string): string {
+  return [...optionsOf(command)].find(([, { short }]) => word[1] === short)?.[0] ?? word.split("=")[0];
 }
 
 /** A line for /bin/sh that holds the bytes of the words unescaped. */
@@ -89,26 +92,13 @@ export function shellLineOf(words: Words): string {
   return words.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");
 }
 
-/** The names that the warning must list. */
-export function takenNames({ taken }: JobLine): Words {
-  return [...new Set(taken.map(([word]) => word.split("=")[0]))];
-}
-
-/** The table "The words after the program" of docs/reference/jobs.md. */
-function withoutSeparator(command: Command, own: Words, job: Words): Pick<JobLine, "passed" | "taken"> {
+/** Whether proa would read the word as one of its options, or as a group of them such as `-qn4`. */
+function isOptionOf(command: Command, word: string): boolean {
   const options = optionsOf(command);
-  const rest = [...job];
-  const passed: string[] = [];
-  const taken: Words[] = [];
-  for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
-    if (word === "--") return { passed: [...passed, ...rest], taken: [...taken, [word]] };
-    const takesValue = typeof options.get(word.split("=")[0])?.placeholder === "string";
-    // As in etcdctl, --prefix has no value before another option. That ends at any `--`, even at the value of an option.
-    const isBare = word === "--prefix" && !own.includes("--") && /^(--|-[a-z]$)/i.test(rest[0] ?? "");
-    if (takesValue) taken.push(word.includes("=") || isBare ? [word] : [word, ...rest.splice(0, 1)]);
-    else if (options.has(word) || word === "--help") taken.push([word]);
-    else if (/^-(?!\d*\.?\d+$)./s.test(word)) return { passed: null, taken };
-    else passed.push(word);
-  }
-  return { passed, taken };
+  if (word === "--help" || options.has(word) || options.get(word.split("=")[0])?.placeholder) return true;
+  const lettersOf = (takesValue: boolean): string =>
+    [...options.values()]
+      .map(({ short, placeholder }) => ((placeholder !== null) === takesValue ? short : ""))
+      .join("");
+  return new RegExp(`^-(?!$)[${lettersOf(false)}]*(?:h?$|[${lettersOf(true)}])`).test(word);
 }

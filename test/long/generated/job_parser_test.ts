@@ -2,10 +2,8 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { commands } from "../../../cli/commands/index.ts";
-import { warnings } from "../../../cli/output/output.ts";
 import { type Command, InvalidValueError, type OptionSpec } from "../../../cli/parser/command.ts";
 import { parseCommandLine } from "../../../cli/parser/command_line.ts";
-import { checkProgramWords } from "../../../cli/parser/program_words.ts";
 import { exactText } from "../../../src/lib/exact_text.ts";
 import { runsAllSetups } from "../../helpers/all_setups.ts";
 import { quoted } from "./byte_words.ts";
@@ -17,7 +15,6 @@ import {
   optionsOf,
   shellLineOf,
   spellingsOf,
-  takenNames,
   takesShellLine,
 } from "./job_lines.ts";
 
@@ -54,14 +51,11 @@ function linesOf(command: Command): fc.Arbitrary<JobLine> {
 /** Null if the line runs no program. */
 function parse(command: Command, argv: readonly string[]) {
   try {
-    const said = checkProgramWords(argv.map(exact), commands, () => false);
-    for (const warning of said) warnings.printed.add(warning); // keeps it out of the test's output
     const words = argv.map(lossy);
     const invocation = parseCommandLine(words, commands, words.join().includes("\uFFFD") ? argv.map(exact) : words);
     if (invocation.kind !== "run") return null;
     const { [command.programIn]: program, ...settings } = { ...invocation.input.args, ...invocation.input.options };
-    const warned = /does not get (.*), which/.exec(said.join())?.[1].split(" and ") ?? [];
-    return program?.length > 0 ? { program, warned, settings: [settings, invocation.globals] } : null;
+    return program?.length > 0 ? { program, settings: [settings, invocation.globals] } : null;
   } catch (error) {
     if (error.code === "USAGE") return null;
     throw error;
@@ -69,16 +63,16 @@ function parse(command: Command, argv: readonly string[]) {
 }
 
 function checkLine(command: Command, line: JobLine): void {
-  const { own, argv, passed, taken } = line;
+  const { own, argv, passed } = line;
   const label = `proa ${quoted(...argv)}`;
   const parsed = parse(command, argv);
   if (passed === null) return expect(parsed, label).toBeNull();
-  const options = optionsOf(command);
-  const isAmbiguous = own.some((word, at) => ambiguousValues.includes(word) && options.get(own[at - 1])?.placeholder);
-  if (parsed === null && (isAmbiguous || taken.some(([word]) => word !== "--"))) return;
+  const takesValue = (word: string): boolean =>
+    [...optionsOf(command)].some(([name, { short, placeholder }]) => placeholder && [name, `-${short}`].includes(word));
+  const isAmbiguous = own.some((word, at) => ambiguousValues.includes(word) && takesValue(own[at - 1]));
+  if (parsed === null && (isAmbiguous || (takesShellLine(command) && /\r(?!\n)/.test(argv.join())))) return;
   expect(parsed?.program, label).toEqual(takesShellLine(command) ? exact(shellLineOf(passed)) : passed.map(exact));
-  expect(parsed.warned, label).toEqual(takenNames(line));
-  if (taken.length === 0 && !takesShellLine(command))
+  if (!takesShellLine(command))
     expect(parsed.settings, label).toEqual(parse(command, [...own, "--", "true"])?.settings);
 }
 

@@ -6,14 +6,14 @@ import { leftOut } from "../../helpers/tools.ts";
 import { byteWord, quoted, textWord } from "./byte_words.ts";
 import { generatedTimeoutMs } from "./check_generated.ts";
 import { checkScripts, obstacle, sequenceOf } from "./check_scripts.ts";
-import { jobCommands, jobLines, optionsOf, spellingsOf, takenNames } from "./job_lines.ts";
+import { jobCommands, jobLines, optionsOf, spellingsOf } from "./job_lines.ts";
 
 /** For each command, a line that runs its program once, and options that do not prevent that. */
 const usages = {
-  lock: { start: "lock name --ttl 10m", options: ["--holders 2", "--no-wait", "--ttl 9m", "--conflict-exit-code 75"] },
+  lock: { start: "lock name --ttl 10m", options: ["--holders 2", "--no-wait", "--ttl 10m", "--conflict-exit-code 75"] },
   run: {
     start: "run --prefix app/ --register web --ttl 10m",
-    options: ["--restart", "--value here", "--prefix none/"],
+    options: ["--restart", "--value here", "--prefix app/"],
   },
   watch: { start: "kv watch app/setting --initial --count 1", options: ["--prev", "--only put", "--retries 0"] },
 };
@@ -31,21 +31,16 @@ function callsOf(command: Command): fc.Arbitrary<string[]> {
     const [name, value] = text.split(" ");
     return spellingsOf(name, optionsOf(command).get(name), value);
   });
-  // With another option, proa could rightly fail, or connect to another address.
-  const mayBeTaken = new Set(["--", ...harmless.map(String)]);
   const lines = jobLines(command, start.split(" "), fc.constantFrom(...harmless)).filter(
-    ({ taken, passed, job }) =>
-      taken.every((words) => mayBeTaken.has(String(words))) &&
-      (passed !== null || !job.some((word) => /^(-e|--endpoints|--help|--version)/.test(word))),
+    // The line of --exec is a word of proa, which rejects a stray carriage return.
+    ({ job }) => verb !== "watch" || !job.join().includes("\r"),
   );
   return fc
     .tuple(lines, exitStatus, byteWord, textWord, variables)
     .map(([line, status, input, value, environment]) => [
       `given ${status} ${quoted(input, value, ...environment)}; program ${quoted(line.job[0])}`,
       `call ${quoted(...line.argv)}`,
-      line.passed === null
-        ? "not_run 2"
-        : `ran ${verb} ${quoted(...line.passed)}; warned ${takenNames(line).join(" ")}`,
+      line.passed === null ? "not_run 2" : `ran ${verb} ${quoted(...line.passed)}`,
     ]);
 }
 

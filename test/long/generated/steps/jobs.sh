@@ -67,13 +67,6 @@ ran() {
     "$(printf '%s\0' "${expected[@]}" | sort -z | cat -v)"
 }
 
-# The options that proa must say it has taken from the program.
-warned() {
-  local names
-  names=$(sed -n 's/ and / /g; s/.*the program does not get \(.*\), which.*/\1/p' call.log)
-  same "the options in the warning" "$names" "$*"
-}
-
 declare -A claimed=()
 
 # periodic LOCK PERIOD STATUS [OPTION...]: the job runs unless it has succeeded with this lock and period.
