@@ -8,7 +8,7 @@ import { JwtTokens } from "../src/auth/jwt.ts";
 import { withBackup } from "../src/recovery/backup_reader.ts";
 import { issuedIn, revocationOf } from "../src/service/access/certificate_records.ts";
 import { readForwardedCertificates } from "../src/service/access/forwarded_certificates.ts";
-import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
+import { isEncryptionDeclined, resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
 import { hasCertificate } from "../src/service/join/ca_adoption.ts";
 import { lineageField, recoveredFromField } from "../src/service/cluster/lineage.ts";
 import { replaceVoterAfterMs } from "../src/service/cluster/spare_setting.ts";
@@ -65,6 +65,10 @@ test("a stopped schedule keeps its retention", () => {
 test("the result of a scheduled backup has the revision of the records", () => {
   const sample = '{"since":1,"startedAt":2,"recordsRevision":7,"wrote":true,"error":null,"last":null}';
   expect(resultIn(recordsWith("backup/result", sample))?.recordsRevision).toBe(7);
+});
+
+test("a record notes that the operator has declined to encrypt backups", () => {
+  expect([Records.none, recordsWith("backup/declined", "true")].map(isEncryptionDeclined)).toEqual([false, true]);
 });
 
 test("the record of the CA lists the CAs that have ended", () => {

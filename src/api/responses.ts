@@ -61,6 +61,7 @@ export const backupStatus = z.object({
   keep_daily: z.int().nullable(),
   keep_weekly: z.int().nullable(),
   recipients: z.array(text).describe("the public keys that backups are encrypted to"),
+  encryption_declined: z.literal(true).optional().describe("backup_recipients was set to none"),
   age_ms: z
     .number()
     .nullable()

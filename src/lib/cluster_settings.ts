@@ -81,7 +81,7 @@ export const clusterSettings = {
     default: "none",
     min: 0,
     max: 1024,
-    description: "an absolute directory or s3://BUCKET/PREFIX for scheduled backups",
+    description: "an absolute directory or s3://BUCKET/PREFIX for scheduled backups; requires backup_recipients",
   },
   backup_interval: {
     field: "intervalMs",
@@ -127,7 +127,8 @@ export const clusterSettings = {
     min: 0,
     max: 40_000,
     level: 5,
-    description: "the public keys of age that all backups are encrypted to, as a list or the text of a recipients file",
+    description:
+      "the public keys of age that all backups are encrypted to, as a list or the text of a recipients file; setting none allows unencrypted scheduled backups",
   },
   replace_voter_after: {
     type: "seconds",

@@ -20,20 +20,21 @@ test("a demo gets no advice, also from a doctor that did not start it", () => {
   expect(adviceOf({ backup, machines: new Map([[1, { start: { takes_faults: true } }]]) })).toEqual([]);
 });
 
-test("scheduled backups are reported if they expose the CA key", () => {
-  const messagesOf = (isManaged: boolean, recipients: readonly string[]): readonly string[] =>
-    backupFindings({ backup: { state: "ok", to: "/backups", last: null, recipients }, isManaged }).map(
+test("scheduled backups are reported if they expose the CA key, unless the operator has declined encryption", () => {
+  const messagesOf = (isManaged: boolean, recipients: readonly string[], more = {}): readonly string[] =>
+    backupFindings({ backup: { state: "ok", to: "/backups", last: null, recipients, ...more }, isManaged }).map(
       ({ message }) => message,
     );
   expect(messagesOf(true, [])).toEqual([expect.stringContaining("backups are not encrypted")]);
   expect([messagesOf(true, ["age1"]), messagesOf(false, [])]).toEqual([[], []]);
+  expect(messagesOf(true, [], { encryption_declined: true })).toEqual([]);
 });
 
-test("the first backups get a new key only if they would expose the CA key", () => {
+test("the first backups get a new key, unless the operator has chosen recipients or none", () => {
   const plain = [expect.stringMatching(/→ proa cluster set backup_to=DIRECTORY$/)];
-  expect(adviceOf({ backup })).toEqual(plain);
-  expect(adviceOf({ backup: { ...backup, recipients: ["age1"] }, isManaged: true })).toEqual(plain);
-  expect(adviceOf({ backup, isManaged: true })[0]).toContain("backup_to=DIRECTORY backup_recipients=");
+  expect(adviceOf({ backup: { ...backup, encryption_declined: true } })).toEqual(plain);
+  expect(adviceOf({ backup: { ...backup, recipients: ["age1"] } })).toEqual(plain);
+  expect(adviceOf({ backup })[0]).toContain("backup_to=DIRECTORY backup_recipients=");
 });
 
 test("one command revokes all valid join tokens, and a token without expiry may be intended", () => {

@@ -77,7 +77,10 @@ const clusterSamples = (backups: string) =>
     "GET /v1/events": local("user", { path: "/v1/events?follow=false&last=1" }),
     "GET /v1/nodes": local("user"),
     "GET /v1/settings": { needs: "user" },
-    "PATCH /v1/settings": [change({ body: { history_bytes: 2 ** 25 } }), change({ body: { backup_to: backups } })],
+    "PATCH /v1/settings": [
+      change({ body: { history_bytes: 2 ** 25 } }),
+      change({ body: { backup_to: backups, backup_recipients: "none" } }),
+    ],
     "GET /v1/snapshot": reads("/v1/snapshot"),
     "POST /v1/leader/transfer": change({ body: {} }),
     "POST /v1/compact": change({ body: { revision: 2 } }),

@@ -91,7 +91,12 @@ test.skipIf(noWeed !== null)(`a wiped node is restored from its scheduled backup
       const { admin } = cluster.client();
       await admin.createSpace({ name: "a" });
       for (let key = 0; key < 10; key++) await client.put(`k${key}`, value); // two parts
-      await admin.changeSettings({ backup_to: address, backup_interval: "1s", backup_keep: 1 });
+      await admin.changeSettings({
+        backup_to: address,
+        backup_recipients: "none",
+        backup_interval: "1s",
+        backup_keep: 1,
+      });
       await until("two backups", () => cluster.log(1).split("backup written").length > 2);
       await admin.changeSettings({ backup_interval: "1d" });
       await until("one is left", async () => (await backup(`ls ${address}`)).stdout.split(".snapshot").length === 2);
@@ -117,7 +122,7 @@ test("a node sends its backups through HTTP_PROXY, and gives up a hanging target
       const [{ admin }, unused] = [cluster.client(), `http://127.0.0.1:${await freePort()}`];
       // The first target hangs, which must not delay the second one.
       proxy.fault = (_, { url = "" }) => url.includes("/hanging/");
-      await admin.changeSettings({ backup_to: `s3://hanging?endpoint=${unused}` });
+      await admin.changeSettings({ backup_to: `s3://hanging?endpoint=${unused}`, backup_recipients: "none" });
       await until("a request has arrived", () => proxy.requests.length > 0);
       await admin.changeSettings({ backup_to: `s3://bucket?endpoint=${unused}` });
       await until("the backup has ended", () => /backup (written|failed)/.test(cluster.log(1)));

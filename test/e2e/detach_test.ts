@@ -94,7 +94,7 @@ test.skipIf(process.platform !== "linux")(
   withDetached(async (a) => {
     await a.fails("proa node install --print", 5, "there is no node");
     await a.ok(`mkdir logs backups && proa node start --advertise ${a.at} --audit-log logs/audit --detach`);
-    await a.ok(`proa cluster set backup_to=$HOME/backups -e ${a.service}`);
+    await a.ok(`proa cluster set backup_to=$HOME/backups backup_recipients=none -e ${a.service}`);
     const data = `${a.home}/.local/state/proa/node`;
     const unit = await a.ok("proa node install --print");
     expect(unit).toContain(` node start --existing --data ${data}\n`);

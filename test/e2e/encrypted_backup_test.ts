@@ -15,7 +15,7 @@ test.skipIf(noAge !== null)(`with recipients, every way to save a backup encrypt
     const etcdctl = `etcdctl --endpoints 127.0.0.1:${etcdPort} snapshot save`;
     const far = "far: revision 2, 1 keys";
     await host.ok("mkdir auto");
-    const settings = `cluster set backup_to=${join(cluster.directory, "auto")}`;
+    const settings = `cluster set backup_to=${join(cluster.directory, "auto")} backup_recipients=none`;
     for (const line of ["space create far --voters 2", "put k v --space far", settings]) await cluster.exits(0, line);
     await host.ok(`${etcdctl} plain`);
     expect(await cluster.exits(0, "backup info plain")).toContain(far);

@@ -193,7 +193,9 @@ test("the status of scheduled backups and doctor name the cause, and nodes reach
     const cluster = await ProcessCluster.start(2, [], { programs: { 1: program, 2: program } });
     await withLogs(cluster, async () => {
       const onFollower = ["-e", cluster.endpoint(3 - (await cluster.leader()))];
-      expect(await cluster.proa(["cluster", "set", "backup_to=s3://bucket", ...onFollower])).toMatchObject({
+      expect(
+        await cluster.proa(["cluster", "set", "backup_to=s3://bucket", "backup_recipients=none", ...onFollower]),
+      ).toMatchObject({
         status: 0,
       });
       const status = async () => (await cluster.fetch(1, "/v1/backup")).json();

@@ -206,7 +206,7 @@ test.skipIf(noEtcdctl !== null)(`no file contains a deleted secret after an eras
 
     for (const value of ["first", "second"]) await main.put("note", value);
     await main.admin.removeSpace("app");
-    await main.admin.changeSettings({ backup_to: join(cluster.directory, "backups") });
+    await main.admin.changeSettings({ backup_to: join(cluster.directory, "backups"), backup_recipients: "none" });
     expect(await cluster.exits(0, "cluster compact 1 --erase")).toMatch(/backups are not erased: those in .*backups/);
     expect([holders("visible"), await cluster.ok("kv", "history", "note")]).toEqual([
       [],

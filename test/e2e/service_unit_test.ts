@@ -82,7 +82,9 @@ test.skipIf(mountReason !== null)(
     await a.ok("mkdir -p backups systemd-private-1/tmp");
     const sandbox = `unshare --mount sh -c 'mount --bind systemd-private-1/tmp backups && exec "$@"' -`;
     await a.start(`INVOCATION_ID=1 ${sandbox} proa node start --data n --advertise ${a.at}`);
-    await a.ok(`ln -s backups/daily link && proa cluster set backup_to=${a.home}/link -e ${a.service}`);
+    await a.ok(
+      `ln -s backups/daily link && proa cluster set backup_to=${a.home}/link backup_recipients=none -e ${a.service}`,
+    );
     const status = (): Promise<string> => a.ok(`proa backup status -e ${a.service}`);
     await until("the backup has run", async () => !(await status()).includes("pending"));
     expect(await status()).toMatch(/failing.*not written.*sandbox.*PrivateTmp=no/s);

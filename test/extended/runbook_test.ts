@@ -80,7 +80,7 @@ hostsTest(
       );
 
     await serveBucket(host("storage"));
-    await b.ok("proa cluster set 'backup_to=s3://backups/prod?endpoint=http://storage:8333'");
+    await b.ok("proa cluster set 'backup_to=s3://backups/prod?endpoint=http://storage:8333' backup_recipients=none");
     await until("a backup", async () => (await b.ok("proa backup status --json")).includes('"state":"ok"'));
     await Promise.all([a, b, c].map((each) => each.wipe()));
     await follow(blocksOf("operating/recovery.md", "Restore a backup"), host);

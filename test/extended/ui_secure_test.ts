@@ -22,7 +22,9 @@ test.skipIf(reason !== null)(
     await a.start(`proa node start --init --advertise ${a.at}`);
     await a.token();
     expect(await a.ok("proa ui")).toBe(`https://${a.service}/`);
-    await a.ok("proa put app/a 1 && proa put secret 1 && proa cluster set backup_to=$PWD/backups");
+    await a.ok(
+      "proa put app/a 1 && proa put secret 1 && proa cluster set backup_to=$PWD/backups backup_recipients=none",
+    );
     await withPage("about:blank", async (page) => {
       await withUi(a, "proa ui --port 0", async (url) => {
         await opensWithoutTicketInArguments(page, a, url);
@@ -80,7 +82,6 @@ async function showsHostsAndLocks(page: Page, host: LocalHost): Promise<void> {
   await page.locator('[data-host="1"]', { hasText: /used of .*MiB of .*expires in 365 days/ }).waitFor();
   await page.getByText("Certificate of root").waitFor();
   await page.getByText("Last backup").waitFor();
-  await page.locator('[data-check="backups"]', { hasText: "are not encrypted" }).waitFor();
   await openView(page, "Raft");
   await page.getByRole("log").getByText("elected").first().waitFor();
   await openView(page, "Overview");

@@ -97,7 +97,7 @@ check_share() {
     mkdir "$share"
     echo "none $share nosuchfs nofail 0 0" >>/etc/fstab
     systemctl daemon-reload
-    proa -q cluster set "backup_to=$share/proa" "${slow[@]}"
+    proa -q cluster set "backup_to=$share/proa" backup_recipients=none "${slow[@]}"
     installs_as proa
 
     # A FUSE mount without a server blocks every call, as an unreachable NFS server does.
@@ -141,7 +141,7 @@ install_as_user() {
   sudo -u ada mkdir "$odd" ~ada/{backups,logs,config}
   echo 'audit.log = "../logs/audit.jsonl"' >~ada/config/node.toml
   ada_proa -q node start --init --advertise guest --config ~ada/config/node.toml --etcd-port 2379 --detach "${slow[@]}" >/dev/null
-  ada_proa -q cluster set "backup_to=$home/backups" "${slow[@]}"
+  ada_proa -q cluster set "backup_to=$home/backups" backup_recipients=none "${slow[@]}"
   fails_with 9 ada_proa node install
   show sudo -Hu ada sudo ~ada/.local/bin/proa node install "${slow[@]}"
   : </dev/tcp/127.0.0.1/2379

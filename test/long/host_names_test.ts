@@ -50,7 +50,7 @@ hostsTest(
     expect(await atTerminal("proa cluster remove host-c --yes")).toContain("node 3 (host-c) removed permanently");
     expect(await a.ok("proa cluster remove host-b")).toStartWith("node 2 removed permanently");
 
-    await a.ok("proa cluster set backup_to=/mnt/backups");
+    await a.ok("proa cluster set backup_to=/mnt/backups backup_recipients=none");
     await until("a backup is written", async () => (await a.ok("proa backup status")).includes("by node"));
     expect(await a.ok("proa backup status")).toMatch(/, by node 1$/m);
     expect(await atTerminal("proa backup status")).toContain(", by node 1 (host-a)");

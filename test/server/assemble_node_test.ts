@@ -5,7 +5,7 @@ import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 test("a stopped node leaves no timer behind", () =>
   inVirtualTime(async ({ world, client, leader, follower, newSession }) => {
     await client.admin.createSpace({ name: "s", voters: null });
-    await client.admin.changeSettings({ backup_to: "/backups", backup_interval: "1h" });
+    await client.admin.changeSettings({ backup_to: "/backups", backup_recipients: "none", backup_interval: "1h" });
     for (const space of ["default", "s"]) {
       const session = newSession({ space });
       await session.library.put("leased", "v", { ttlMs: 60_000 });

@@ -158,7 +158,10 @@ const set = command({
     { command: "proa cluster set history_revisions=1000", description: "keeps a thousand revisions" },
     { command: "proa cluster set history_age=7d", description: "keeps at least a week of history" },
     { command: "proa cluster set history_bytes=1GiB history_revisions=1000000", description: "two at once" },
-    { command: "proa cluster set backup_to=/mnt/backups backup_interval=6h", description: "schedules backups" },
+    {
+      command: 'proa cluster set backup_to=/mnt/backups backup_recipients="$(age-keygen -y identity.txt)"',
+      description: "schedules encrypted backups",
+    },
   ],
 });
 

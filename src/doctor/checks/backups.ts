@@ -27,7 +27,8 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
     );
   else if (warning !== null) add(`${warning}; if the directory is right, set it again`, setAgain);
   if (backup.unpruned !== undefined) add(backup.unpruned, proa`backup ls`);
-  if (isManaged && to !== null && recipients.length === 0) {
+  // Only a schedule of an earlier release can lack both.
+  if (isManaged && to !== null && recipients.length === 0 && backup.encryption_declined !== true) {
     const command = encryptedWith(proa`cluster set`);
     add("scheduled backups are not encrypted, and they contain the key of the cluster's CA", command);
   }

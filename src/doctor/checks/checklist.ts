@@ -44,12 +44,12 @@ function joinTokenFindings({ joinTokens = [] }: Examination): readonly Finding[]
   return [{ ...common, check: "join_tokens", message, command }];
 }
 
-function noBackupFindings({ backup, isManaged }: Examination): readonly Finding[] {
+function noBackupFindings({ backup }: Examination): readonly Finding[] {
   if (backup?.state !== "off") return [];
   const message = "no backups are scheduled: choose an existing directory or an S3 address outside the cluster";
   const schedule = proa`cluster set backup_to=DIRECTORY`;
-  // Otherwise the first backup would expose the CA key, and following the advice would cause a warning.
-  const needsKey = isManaged && ((backup as Partial<typeof backup>).recipients ?? []).length === 0;
+  const { recipients = [], encryption_declined: isDeclined = false } = backup as Partial<typeof backup>;
+  const needsKey = recipients.length === 0 && !isDeclined;
   const key = needsKey ? ", and keep identity.txt, which a restore needs" : "";
   return [
     { ...common, check: "backups", message: message + key, command: needsKey ? encryptedWith(schedule) : schedule },

@@ -9,6 +9,8 @@ import type { Json } from "../../api/types.ts";
 export const scheduleRecord = "backup/schedule";
 /** The public keys that backups are encrypted to, separated by commas. They also apply without a schedule. */
 export const recipientsRecord = "backup/recipients";
+/** Exists once an operator has set `backup_recipients=none`. It is a record of its own, because older nodes take any recipient for a key. */
+export const declinedRecord = "backup/declined";
 export const resultRecord = "backup/result";
 
 /** A schedule that was stored before a setting existed has the default of that setting. */
@@ -88,13 +90,28 @@ export function recipientsIn(records: Records): readonly string[] {
   return records.get(recipientsRecord)?.value.split(",") ?? [];
 }
 
+/** Whether an operator has chosen unencrypted backups. */
+export function isEncryptionDeclined(records: Records): boolean {
+  return records.get(declinedRecord) !== null && recipientsIn(records).length === 0;
+}
+
 /** As this node has applied it. Needs no quorum. */
 export function backupStatus(node: NodeService, now: number): BackupStatus {
   const schedule = scheduleIn(node.records);
   const recipients = [...recipientsIn(node.records)];
+  const encryption = { recipients, ...(isEncryptionDeclined(node.records) && { encryption_declined: true as const }) };
   if (schedule === null) {
     const unset = { to: null, interval_ms: null, keep: null, keep_daily: null, keep_weekly: null };
-    return { state: "off", ...unset, recipients, age_ms: null, last: null, last_run: null, error: null, warning: null };
+    return {
+      state: "off",
+      ...unset,
+      ...encryption,
+      age_ms: null,
+      last: null,
+      last_run: null,
+      error: null,
+      warning: null,
+    };
   }
   const { to, intervalMs, keep, keepDaily, keepWeekly, since, clusterId } = schedule;
   const result = resultIn(node.records);
@@ -115,7 +132,7 @@ export function backupStatus(node: NodeService, now: number): BackupStatus {
     keep,
     keep_daily: keepDaily,
     keep_weekly: keepWeekly,
-    recipients,
+    ...encryption,
     age_ms: ageMs,
     last: last && { ...last, at: new Date(last.at).toISOString() },
     last_run: run && {

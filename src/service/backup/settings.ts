@@ -1,12 +1,14 @@
 /** The cluster settings whose names begin with `backup_`. */
 import { isAbsolute } from "node:path";
-import { invalidRequest, invalidRequestTo, proa } from "../../lib/errors.ts";
+import { invalidRequest, invalidRequestTo, proa, type ProaError } from "../../lib/errors.ts";
 import type { Call } from "../call.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { isS3Address, parseS3Address } from "./s3_address.ts";
 import {
+  declinedRecord,
+  isEncryptionDeclined,
   type Schedule,
   scheduleIn,
   stoppedScheduleIn,
@@ -17,7 +19,7 @@ import {
 } from "./schedule.ts";
 import type { ServiceContext } from "../context.ts";
 import { parseRecipients } from "./encryption.ts";
-import { type RecordChange } from "../../wire/mod.ts";
+import { featureLevels, type RecordChange } from "../../wire/mod.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
 import {
   clusterSettings,
@@ -28,10 +30,7 @@ import {
 } from "../../lib/cluster_settings.ts";
 
 const action = "change settings";
-const invalid = invalidRequestTo(
-  action,
-  proa`cluster set backup_to=/var/backups/proa backup_interval=1h backup_keep=24`,
-);
+const invalid = invalidRequestTo(action, proa`cluster set --help`);
 
 /** This file stores two settings by name, and `spare_setting.ts` one. Any other row needs an `id` or a `field`, or its value would be dropped. */
 type StoredRows = Record<
@@ -80,6 +79,10 @@ export const changeBackupSettings = operation<SettingValues>({
       const changes: RecordChange[] = [];
       const running = scheduleIn(records);
       const isOn = scheduled.backup_to === undefined ? running !== null : scheduled.backup_to !== "none";
+      const isChosen = recipients !== undefined || recipientsIn(records).length > 0 || isEncryptionDeclined(records);
+      // A schedule that runs already may be set again, as a provisioning script does.
+      const { backup_to: to = "none" } = scheduled;
+      if (!isChosen && to !== "none" && to !== running?.to) throw noRecipientsError();
       let next = scheduleAfter(running ?? stoppedScheduleIn(records), scheduled, call.context);
       // New recipients start a backup, so that the newest file is one that they can read.
       if (next !== null && recipients !== undefined && recipients !== (recipientsIn(records).join() || "none"))
@@ -90,12 +93,24 @@ export const changeBackupSettings = operation<SettingValues>({
       const isEncrypted = recipients !== undefined && recipients !== "none";
       if (isEncrypted || (recipients === "none" && records.get(recipientsRecord) !== null))
         changes.push({ name: recipientsRecord, value: isEncrypted ? recipients : null });
+      // The choice alone is no reason to raise the feature level.
+      const hasRecords = changes.length > 0 || call.context.node.view(groupZero).level >= featureLevels.records;
+      if (recipients === "none" && hasRecords && !isEncryptionDeclined(records))
+        changes.push({ name: declinedRecord, value: "true" });
       const level = levelOfSettings({ ...settingsOfSchedule(next), ...settings });
       if (level > 0) await agreeOnLevel(call, level);
       if (changes.length === 0 || (await changeRecords(call, changes))) return;
     }
   },
 });
+
+function noRecipientsError(): ProaError {
+  return invalidRequest(
+    "schedule backups",
+    "backup_recipients is not set, and an unencrypted backup exposes every value and credential of the cluster",
+    'run age-keygen -o identity.txt, and add backup_recipients="$(age-keygen -y identity.txt)"; backup_recipients=none declines encryption',
+  );
+}
 
 function scheduleAfter(
   current: Schedule | null,

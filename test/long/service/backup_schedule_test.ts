@@ -38,7 +38,11 @@ test("a node validates the settings, writes private files and reports the state 
       expect(backupStatus(node, Date.now()).state).toBe("off");
 
       writeFileSync(join(directory, "file"), "");
-      expect((await set({ backup_to: join(directory, "file", "below") })).answer["backup_interval"]).toBe("7d");
+      expect(
+        (await set({ backup_to: join(directory, "file", "below"), backup_recipients: "none" })).answer[
+          "backup_interval"
+        ],
+      ).toBe("7d");
       await until(() => backupStatus(node, Date.now()).state === "failing");
       expect((await send(url, "GET /v1/backup", { headers })).answer["error"]).toContain("below");
 
@@ -70,7 +74,9 @@ test("a directory that had to be created is reported until it is set again", () 
   inTempDirectory((directory) =>
     withSingleNode(async ({ url, node }) => {
       const warningAfterSetting = async (): Promise<string | null> => {
-        await send(url, "PATCH /v1/settings", { body: { backup_to: join(directory, "mount") } });
+        await send(url, "PATCH /v1/settings", {
+          body: { backup_to: join(directory, "mount"), backup_recipients: "none" },
+        });
         await until(() => backupStatus(node, Date.now()).state === "ok");
         return backupStatus(node, Date.now()).warning;
       };
@@ -82,7 +88,12 @@ test("a directory that had to be created is reported until it is set again", () 
 /** Schedules backups to a target in memory. */
 async function schedule({ world, newSession }: Scene, interval: string, keep: number) {
   const { admin } = newSession().library;
-  await admin.changeSettings({ backup_to: "/backups", backup_interval: interval, backup_keep: keep });
+  await admin.changeSettings({
+    backup_to: "/backups",
+    backup_recipients: "none",
+    backup_interval: interval,
+    backup_keep: keep,
+  });
   return { files: () => [...world.backupsAt("/backups").keys()], status: () => admin.backupStatus() };
 }
 

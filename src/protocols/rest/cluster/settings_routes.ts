@@ -26,8 +26,8 @@ async function patchSettings(exchange: Exchange, { body }: { readonly body: unkn
   // The settings of the whole cluster go first, so that a request for another space is rejected before any change.
   const changeSpace = (): Promise<void> => changeSettings(exchange, settings);
   const [first = changeSpace, ...others] = [
-    ...(replaceAfter === undefined ? [] : [() => changeSpareSetting(exchange, replaceAfter)]),
     ...(Object.keys(backup).length === 0 ? [] : [() => changeBackupSettings(exchange, backup)]),
+    ...(replaceAfter === undefined ? [] : [() => changeSpareSetting(exchange, replaceAfter)]),
     ...(Object.keys(settings).length === 0 ? [] : [changeSpace]),
   ];
   await first();

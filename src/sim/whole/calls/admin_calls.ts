@@ -45,7 +45,7 @@ export const adminRouteCalls = {
       cluster.ledger.policy.enabled &&
       draw.chance(0.5)
     ) {
-      const body = { backup_to: `/b${draw.mix.count++}` };
+      const body = { backup_to: `/b${draw.mix.count++}`, backup_recipients: "none" };
       return {
         ...plainRoute(draw, "PATCH /v1/settings", { body }),
         hasEffect: () => cluster.ledger.backupTargets.has(body.backup_to),

@@ -50,7 +50,12 @@ export class Operator {
       await this.attempt(["create a space", () => admin.createSpace({ name: otherSpace, voters: this.drawVoters() })]);
     if (faults.has("backup-target") || happens(random, 0.2)) {
       this.backupKeep = random.integer(1, 2);
-      const schedule = { backup_to: "/backups", backup_interval: "1s", backup_keep: this.backupKeep };
+      const schedule = {
+        backup_to: "/backups",
+        backup_recipients: "none",
+        backup_interval: "1s",
+        backup_keep: this.backupKeep,
+      };
       await this.attempt(["schedule backups", () => admin.changeSettings(schedule)]);
     }
     if (!faults.has("rules")) return;

@@ -161,7 +161,7 @@ step_schedule_backups() {
   when_healthy
   mountpoint -q /srv/share || mount -t tmpfs -o mode=777 none /srv/share
   install -d -m 777 /srv/share/proa
-  await 'the backup schedule' try_change cluster set backup_to=/srv/share/proa
+  await 'the backup schedule' try_change cluster set backup_to=/srv/share/proa backup_recipients=none
 }
 
 step_lose_share() { ! mountpoint -q /srv/share || shell 'umount -l /srv/share'; }
