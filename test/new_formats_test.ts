@@ -67,6 +67,12 @@ test("the result of a scheduled backup has the revision of the records", () => {
   expect(resultIn(recordsWith("backup/result", sample))?.recordsRevision).toBe(7);
 });
 
+test("the result of a scheduled backup identifies its directory", () => {
+  const sample =
+    '{"since":1,"startedAt":2,"directory":{"mountPoint":"/mnt","inode":"2"},"wrote":true,"error":null,"last":null}';
+  expect(resultIn(recordsWith("backup/result", sample))?.directory).toEqual({ mountPoint: "/mnt", inode: "2" });
+});
+
 test("a record notes that the operator has declined to encrypt backups", () => {
   expect([Records.none, recordsWith("backup/declined", "true")].map(isEncryptionDeclined)).toEqual([false, true]);
 });

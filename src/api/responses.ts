@@ -73,7 +73,7 @@ export const backupStatus = z.object({
     .describe("the outcome of each step; null for a step that was not attempted"),
   error: text.nullable().describe("why the last run failed"),
   reason: z.enum(errorReasons).optional().describe("the cause of the error, if it is not the target itself"),
-  warning: text.nullable().describe("set if a node had to create the directory"),
+  warning: text.nullable().describe("always null"),
   unpruned: text.optional().describe("why the target has backups that are exempt from the retention"),
 });
 

@@ -128,7 +128,7 @@ function mountOf(path: string, mounts: readonly Mount[]): Mount | null {
 }
 
 /** Also follows a link whose target the sandbox hides. */
-async function resolveLinks(path: string, links = { left: linksMax }): Promise<string> {
+export async function resolveLinks(path: string, links = { left: linksMax }): Promise<string> {
   const real = await realpath(path).catch(() => null);
   if (real !== null || dirname(path) === path) return real ?? path;
   const parent = await resolveLinks(dirname(path), links);

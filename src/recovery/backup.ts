@@ -1,6 +1,6 @@
 /** Saves backups: writes every available space, and reports the unavailable spaces. */
 import { mkdirSync, existsSync, readdirSync, realpathSync, renameSync, statSync } from "node:fs";
-import { join, parse, resolve } from "node:path";
+import { join, parse } from "node:path";
 import { assert } from "../lib/assert.ts";
 import { ProaError, CorruptError } from "../lib/errors.ts";
 import {
@@ -111,7 +111,8 @@ export async function saveToDirectory(
   source: SnapshotSource,
   note: SaveOptions["note"],
 ): Promise<SavedBackup> {
-  mkdirSync(resolve(directory), { recursive: true }); // on Windows, Bun rejects an existing "."
+  // A missing parent may be a missing mount, so it is not created.
+  if (!existsSync(directory)) mkdirSync(directory);
   const fileOf = (space: string): string => join(directory, spaceFileName(space));
   const complete: AtomicFile[] = [];
   const save = async (space: string): Promise<SavedSpace> => {

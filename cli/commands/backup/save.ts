@@ -7,6 +7,7 @@ import { clusterSource } from "../../../src/recovery/cluster_source.ts";
 import { sizeText, snapshotInfo } from "./metadata.ts";
 import { directorySource } from "../../../src/recovery/directory_source.ts";
 import { wrongClusterError } from "../../../src/client/cluster_choice.ts";
+import { requireMounted } from "../../../src/host/mounts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { nodeDirectoryOf } from "../../config/resolve.ts";
 import { clusterAccessOf } from "../../client/client.ts";
@@ -48,6 +49,7 @@ export async function saveSnapshot(
       },
     );
   }
+  if (!namesStdout(file)) await requireMounted(file);
   const recipients = flags.recipient === undefined ? null : await parseRecipients(flags.recipient.join());
   const only = all ? null : space;
   const scratch = scratchDirectory(...(namesStdout(file) ? [] : [dirname(file)]));

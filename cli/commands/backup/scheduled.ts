@@ -22,7 +22,7 @@ export async function showStatus(_request: unknown, context: Context): Promise<v
   const status = await adminOf(context).backupStatus();
   const { state, to, interval_ms: intervalMs, keep, keep_daily: daily, keep_weekly: weekly, last, error } = status;
   // Compatibility (0.2.0): these fields are absent.
-  const { recipients = [], last_run: run = null, warning = null } = status as Partial<typeof status>;
+  const { recipients = [], last_run: run = null } = status as Partial<typeof status>;
   const kept = [String(keep), ...(daily ? [`${daily} daily`] : []), ...(weekly ? [`${weekly} weekly`] : [])];
   const steps = (["written", "verified", "pruned"] as const).flatMap((step) =>
     run?.[step] === true ? [step] : run?.[step] === false ? [`not ${step}`] : [],
@@ -38,7 +38,6 @@ export async function showStatus(_request: unknown, context: Context): Promise<v
     last: last && `${last.at}, ${sizeText(last.bytes)}, by ${withHostNames(`node ${last.node}`, hosts)}`,
     file: last?.address ?? null,
     error: error && withHostNames(error, hosts),
-    warning: warning && withHostNames(warning, hosts),
     unpruned: status.unpruned ?? null,
   };
   context.output.result(status, () => fieldLines(Object.entries(rows), 8));

@@ -1,9 +1,10 @@
 /** Chooses paths for a unit that stay usable after an upgrade, and while a network share is down. */
 import { spawn } from "node:child_process";
-import { lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { lstatSync, readlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Context } from "../../context.ts";
-import { linksMax, unescapeMountPoint } from "../../../src/host/sandbox.ts";
+import { configuredMountPoints, presentMountPoints } from "../../../src/host/mounts.ts";
+import { linksMax } from "../../../src/host/sandbox.ts";
 import { canonicalPath, isSameFile, isWithin } from "../../../src/lib/same_file.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 
@@ -38,7 +39,7 @@ export function invokedProgram({ runtime, env }: Context): readonly string[] {
  * because a share may hang.
  */
 export function localPartOf(path: string, data: string): LocalPart {
-  const otherMounts = mountPoints().filter((point) => !isWithin(data, point));
+  const otherMounts = [...presentMountPoints(), ...configuredMountPoints()].filter((point) => !isWithin(data, point));
   const linkDirectories: string[] = [];
   let names = path.split("/");
   let directory = "/";
@@ -68,18 +69,4 @@ export async function responds(path: string): Promise<boolean> {
   }, shareTimeoutMs);
   child.on("exit", (code) => settle(code === 0)).on("error", () => settle(false));
   return await promise.finally(() => clearTimeout(timer));
-}
-
-/** Where file systems are mounted now, and where fstab and the administrator's mount units would mount them. */
-function mountPoints(): readonly string[] {
-  const find = (path: string, pattern: RegExp): readonly string[] =>
-    [...(orNull(() => readFileSync(path, "utf8")) ?? "").matchAll(pattern)].map(([, point = ""]) => point);
-  const inTables = ["/proc/self/mounts", "/etc/fstab"]
-    .flatMap((table) => find(table, /^[ \t]*[^#\s]\S*[ \t]+(\/\S*)/gm))
-    .map(unescapeMountPoint);
-  const units = "/etc/systemd/system";
-  const inUnits = (orNull(() => readdirSync(units)) ?? [])
-    .filter((name) => name.endsWith(".mount"))
-    .flatMap((name) => find(join(units, name), /^Where *= *(\/.*?) *$/gm));
-  return [...inTables, ...inUnits].map((point) => resolve(point));
 }

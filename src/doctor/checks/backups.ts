@@ -1,4 +1,4 @@
-/** Scheduled backups that are failing, overdue or paused, that may be on the wrong disk, or that expose the CA key. */
+/** Scheduled backups that are failing, overdue or paused, or that expose the CA key. */
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { encryptedWith } from "../fixes.ts";
@@ -8,11 +8,10 @@ import { type Hint, proa } from "../../lib/errors.ts";
 export function backupFindings({ backup, isManaged }: Examination): readonly Finding[] {
   if (!backup) return [];
   const { state, last, error, to } = backup;
-  // Compatibility (0.2.0): these fields are absent.
-  const { recipients = [], warning = null } = backup as Partial<typeof backup>;
+  // Compatibility (0.2.0): this field is absent.
+  const { recipients = [] } = backup as Partial<typeof backup>;
   const span = durationText(backup.age_ms ?? 0, "words");
   const age = last === null ? "no verified backup is recorded" : `the last verified backup is ${span} old`;
-  const setAgain = proa`cluster set ${`backup_to=${to ?? ""}`}`;
   const findings: Finding[] = [];
   const add = (message: string, command: Hint = proa`backup status`): void => {
     findings.push({ severity: "warning", check: "backups", nodes: [], here: false, message, command });
@@ -25,7 +24,6 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
         `because a restore could not choose between the backups of both clusters at ${to ?? ""}`,
       proa`cluster set backup_to=NEW_ADDRESS`,
     );
-  else if (warning !== null) add(`${warning}; if the directory is right, set it again`, setAgain);
   if (backup.unpruned !== undefined) add(backup.unpruned, proa`backup ls`);
   // Only a schedule of an earlier release can lack both.
   if (isManaged && to !== null && recipients.length === 0 && backup.encryption_declined !== true) {

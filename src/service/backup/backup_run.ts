@@ -2,6 +2,7 @@
  * One scheduled backup: write, verify, record the result, prune. Each step has its own outcome. The steps after the write
  * are repeated for the same file, so that their failures never cause more backups.
  */
+import { dirname, resolve } from "node:path";
 import type { ServiceContext } from "../context.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type StoredBackup, shortClusterId, parseBackupName, listBackups } from "./listing.ts";
@@ -52,7 +53,11 @@ export class BackupRun {
   private missing: readonly string[] = [];
   /** Null for a step that has succeeded. */
   private readonly errors = new Map<Step, Error | null>();
-  private warning: string | null;
+  /** Whether no earlier run has used the target. */
+  private readonly isTargetNew: boolean;
+  /** The directory of `last`, and that of this run's file. */
+  private lastDirectory: RunResult["directory"];
+  private directory: RunResult["directory"] = null;
   private unpruned: string | null;
   private foreignUpTo: number | null;
   private last: RunResult["last"];
@@ -76,14 +81,25 @@ export class BackupRun {
     this.startedAt = platform.wallTime();
     this.recordsRevision = node.records.revision;
     this.last = previous?.last ?? null;
-    this.warning = isSameSchedule ? previous.warning : null;
+    this.isTargetNew = !isSameSchedule && (this.last === null || dirname(this.last.address) !== resolve(schedule.to));
+    this.lastDirectory = isSameSchedule ? previous.directory : null;
     this.unpruned = isSameSchedule ? previous.unpruned : null;
     this.foreignUpTo = previous?.foreignUpTo ?? null;
     this.earlierFailures = isSameSchedule ? previous.failures : 0;
   }
 
   get result(): RunResult {
-    const { errors, file, missing, startedAt, durationMs, warning, unpruned, foreignUpTo, last } = this;
+    const {
+      errors,
+      file,
+      missing,
+      startedAt,
+      durationMs,
+      lastDirectory: directory,
+      unpruned,
+      foreignUpTo,
+      last,
+    } = this;
     const outcomeOf = (step: Step): boolean | null => (errors.has(step) ? errors.get(step) === null : null);
     const reasons = [
       ...[...errors].flatMap(([step, error]) =>
@@ -92,7 +108,7 @@ export class BackupRun {
       ...(file === null || missing.length === 0 ? [] : [`${file.name} is missing these spaces: ${missing.join(", ")}`]),
     ];
     return {
-      ...{ since: this.schedule.since, startedAt, durationMs, warning, unpruned, foreignUpTo, last },
+      ...{ since: this.schedule.since, startedAt, durationMs, directory, unpruned, foreignUpTo, last },
       ...{ wrote: file !== null, verified: outcomeOf("verify"), pruned: outcomeOf("prune") },
       recordsRevision: this.recordsRevision,
       failures: file === null || missing.length > 0 ? this.earlierFailures + 1 : 0,
@@ -165,21 +181,15 @@ export class BackupRun {
 
   /** Never rejects: no failure of a backup may stop the node. */
   private async attempt(step: Step, work: (target: BackupTarget) => Promise<void>): Promise<void> {
-    const { context, logger } = this.options;
+    const { context } = this.options;
     const { signal } = this.cancelled;
     const { node, limits, platform, start } = context;
     const { to } = this.schedule;
-    const onCreated = (): void => {
-      this.warning = `node ${node.id} had to create the directory ${to}, so a mount may be absent`;
-      logger.log("warn", "backup directory created", { directory: to, hint: "check that it is on the intended disk" });
-    };
     const reserveBytes = (): number => node.health.diskReserveBytes();
     const dataDisk = start === null ? undefined : { directory: start.directory, reserveBytes };
     const stopCounting = context.memory.addGauge(() => bufferBytes);
     try {
-      await work(
-        await platform.openBackupTarget(to, { timeoutMs: limits.backupStallMsMax, signal, dataDisk, onCreated }),
-      );
+      await work(await platform.openBackupTarget(to, { timeoutMs: limits.backupStallMsMax, signal, dataDisk }));
       this.errors.set(step, null);
     } catch (error) {
       this.isOutOfRoom ||= error instanceof ProaError && error.code === "DISK_FAILED";
@@ -191,6 +201,12 @@ export class BackupRun {
 
   private async write(target: BackupTarget): Promise<void> {
     const { node } = this.options.context;
+    const { last, lastDirectory } = this;
+    const history = {
+      isNew: this.isTargetNew,
+      last: last && lastDirectory && { ...lastDirectory, address: last.address, isOfThisHost: last.node === node.id },
+    };
+    this.directory = (await target.prepare?.(history)) ?? null;
     const backup = await openBackup(this.newCall(), "linearizable");
     const recipients = recipientsIn(node.records);
     this.missing = backup.missing.map(({ space }) => space);
@@ -211,7 +227,9 @@ export class BackupRun {
       throw new ProaError("DATA_CORRUPT", `${message}, and was deleted`);
     }
     const { id } = this.options.context.node;
-    if (complete) this.last = { at: this.startedAt, address: target.addressOf(name), bytes, node: id };
+    if (!complete) return;
+    this.last = { at: this.startedAt, address: target.addressOf(name), bytes, node: id };
+    this.lastDirectory = this.directory;
   }
 
   /** Never deletes this run's file, the last verified backup, or the backups of another cluster. */

@@ -1,8 +1,9 @@
 /** Stores backups in a directory. All I/O is asynchronous, so a hanging network mount does not stall the node. */
 import { createReadStream } from "node:fs";
-import { mkdir, readdir, rm, stat, statfs } from "node:fs/promises";
-import { join } from "node:path";
-import type { BackupTarget, TargetOptions, StoredFile } from "./target.ts";
+import { mkdir, readdir, realpath, rm, stat, statfs } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { BackupTarget, DirectoryHistory, DirectoryIdentity, TargetOptions, StoredFile } from "./target.ts";
+import { requireMounted } from "../../host/mounts.ts";
 import { sandboxObstacle } from "../../host/sandbox.ts";
 import { streamToFile, temporarySuffix } from "../../lib/atomic_file.ts";
 import { hasCode, isError } from "../../lib/system_errors.ts";
@@ -16,7 +17,7 @@ const measureBytes = 1024 * 1024;
 export class DirectoryTarget implements BackupTarget {
   constructor(
     private readonly directory: string,
-    private readonly options: Pick<TargetOptions, "dataDisk" | "onCreated"> = {},
+    private readonly options: Pick<TargetOptions, "dataDisk"> = {},
   ) {}
 
   addressOf(name: string): string {
@@ -34,25 +35,32 @@ export class DirectoryTarget implements BackupTarget {
     return files;
   }
 
-  async write(
-    name: string,
-    chunks: AsyncIterable<Uint8Array>,
-    onConsumed?: (chunk: Uint8Array) => void,
-  ): Promise<void> {
-    const data = this.options.dataDisk?.directory;
-    const obstacle = data === undefined ? null : await sandboxObstacle(this.directory, data);
-    const blocked = obstacle && new ProaError("LOCAL_RESOURCE", `Cannot use ${this.directory}: ${obstacle.text}`);
-    try {
-      if (obstacle?.isVolatile === true) this.fail(blocked);
-      // A read-only mount is tried, because the write may make systemd mount a share there.
-      if ((await mkdir(this.directory, { recursive: true, mode: 0o700 })) !== undefined) this.options.onCreated?.();
-      await streamToFile(this.addressOf(name), this.whileRoomIsLeft(chunks, onConsumed), {
-        isInternal: true,
-        isSecret: true,
-      });
-    } catch (error) {
-      this.fail(blocked ?? error);
-    }
+  prepare({ isNew, last }: DirectoryHistory): Promise<DirectoryIdentity> {
+    const { directory } = this;
+    const unusable = (reason: string): ProaError =>
+      new ProaError("LOCAL_RESOURCE", `Cannot use ${directory}: ${reason}`);
+    return this.inSandbox(async () => {
+      await requireMounted(directory);
+      if (!(await exists(directory))) {
+        if (!isNew || (await mayLackMount(dirname(directory))))
+          throw unusable("the directory does not exist. Mount its file system, or create the directory on this host");
+        await mkdir(directory, { mode: 0o700 });
+      }
+      const hasLast = last === null || (await exists(last.address)); // also makes an automounter mount the directory
+      const inode = String((await stat(directory, { bigint: true })).ino);
+      const mountPoint = await mountPointOf(await realpath(directory));
+      // The last backup alone proves nothing: it may have been moved away, or each host may have its own directory.
+      if (!hasLast && (mountPoint.length < last.mountPoint.length || (last.isOfThisHost && inode !== last.inode)))
+        throw unusable(
+          "it is not the directory of the last backup. Mount its file system, or set backup_to again to accept it",
+        );
+      return { mountPoint, inode };
+    });
+  }
+
+  write(name: string, chunks: AsyncIterable<Uint8Array>, onConsumed?: (chunk: Uint8Array) => void): Promise<void> {
+    const options = { isInternal: true, isSecret: true };
+    return this.inSandbox(() => streamToFile(this.addressOf(name), this.whileRoomIsLeft(chunks, onConsumed), options));
   }
 
   async *read(name: string): AsyncIterable<Uint8Array> {
@@ -73,6 +81,16 @@ export class DirectoryTarget implements BackupTarget {
     for (const { name } of await this.list())
       if (name.endsWith(temporarySuffix) && isAbandoned(name.slice(0, -temporarySuffix.length)))
         await this.remove(name);
+  }
+
+  /** Runs `work`, and explains its failure if the sandbox of a service is the cause. */
+  private async inSandbox<T>(work: () => Promise<T>): Promise<T> {
+    const data = this.options.dataDisk?.directory;
+    const obstacle = data === undefined ? null : await sandboxObstacle(this.directory, data);
+    const blocked = obstacle && new ProaError("LOCAL_RESOURCE", `Cannot use ${this.directory}: ${obstacle.text}`);
+    if (obstacle?.isVolatile === true) this.fail(blocked);
+    // A read-only mount is tried, because the write may make systemd mount a share there.
+    return work().catch((error: unknown) => this.fail(blocked ?? error));
   }
 
   /** Throws DISK_FAILED before a chunk would take space that the node's data needs. */
@@ -108,6 +126,29 @@ export class DirectoryTarget implements BackupTarget {
     const reason = hasCode(cause, "EACCES") ? "unreadable_file" : undefined;
     throw new ProaError(hasCode(cause, "ENOSPC") ? "DISK_FAILED" : "LOCAL_RESOURCE", message, { cause, reason });
   };
+}
+
+async function exists(path: string): Promise<boolean> {
+  try {
+    await stat(path);
+    return true;
+  } catch (error) {
+    if (hasCode(error, "ENOENT")) return false;
+    throw error;
+  }
+}
+
+/** A file system that is not mounted leaves an empty directory, and nothing below it. */
+async function mayLackMount(directory: string): Promise<boolean> {
+  if (!(await exists(directory))) return true;
+  const real = await realpath(directory);
+  return (await readdir(real)).length === 0 && (await mountPointOf(real)) !== real;
+}
+
+/** Goes by device numbers, because the sandbox of a service lists each writable directory as a mount. */
+async function mountPointOf(path: string): Promise<string> {
+  const parent = dirname(path);
+  return parent === path || (await stat(parent)).dev !== (await stat(path)).dev ? path : mountPointOf(parent);
 }
 
 /** Subvolumes and overlays share the space of one disk under different device numbers, but report its size. */

@@ -50,8 +50,8 @@ const resultShape = z.object({
   /** The number of consecutive runs that have left no file, and how long after its start the last one failed. */
   failures: z.number().default(0),
   durationMs: z.number().default(0),
-  /** Lasts until `to` is set again. */
-  warning: z.string().nullable().default(null),
+  /** Where `last` was written. Null for a bucket, and once `to` is set again. */
+  directory: z.object({ mountPoint: z.string(), inode: z.string() }).nullable().default(null),
   /** Why the target has backups that the retention does not apply to. */
   unpruned: z.string().nullable().default(null),
   /** The time of the newest backup that an earlier cluster with the same id has written. */
@@ -143,7 +143,7 @@ export function backupStatus(node: NodeService, now: number): BackupStatus {
     },
     error,
     ...(run?.reason && { reason: run.reason }),
-    warning: run?.warning ?? null,
+    warning: null,
     ...(run?.unpruned && { unpruned: run.unpruned }),
   };
 }

@@ -70,21 +70,6 @@ test("every node reports the leader's backups, and the next leader continues", (
     await until(() => cluster.nodes.every((node) => statusAt(node).state === "off"));
   }));
 
-test("a directory that had to be created is reported until it is set again", () =>
-  inTempDirectory((directory) =>
-    withSingleNode(async ({ url, node }) => {
-      const warningAfterSetting = async (): Promise<string | null> => {
-        await send(url, "PATCH /v1/settings", {
-          body: { backup_to: join(directory, "mount"), backup_recipients: "none" },
-        });
-        await until(() => backupStatus(node, Date.now()).state === "ok");
-        return backupStatus(node, Date.now()).warning;
-      };
-      expect(await warningAfterSetting()).toContain("had to create the directory");
-      expect(await warningAfterSetting()).toBe(null);
-    }),
-  ));
-
 /** Schedules backups to a target in memory. */
 async function schedule({ world, newSession }: Scene, interval: string, keep: number) {
   const { admin } = newSession().library;
