@@ -75,9 +75,7 @@ Every flag, variable, configuration key and cluster setting reads durations and 
 | Duration | \`150ms\`, \`1.5s\`, \`1h30m\`, \`'2 weeks'\` | \`ns\`, \`us\`, \`ms\`, \`s\`, \`m\`, \`h\`, \`d\`, \`w\`, and words from \`seconds\` to \`weeks\` |
 | Size | \`4096\`, \`512MB\`, \`1.5GiB\`, \`2Gi\` | \`kB\` to \`TB\` are powers of 1000; \`KiB\` to \`TiB\` and \`Ki\` to \`Ti\` are powers of 1024 |
 
-Units ignore case, but two spellings are ambiguous. \`6M\` means six minutes, not months, and \`512Mb\` means megabytes,
-not megabits. Both print a warning on stderr, which is a line \`{"warning":"…"}\` with JSON output. Times such as \`--at\`,
-the \`history_\` and \`request_\` settings and the flags of \`proa etcd\` reject them. The size \`512M\` is always rejected.`;
+Units ignore case. The duration \`6M\` and the size \`512M\` are ambiguous, and are rejected.`;
 }
 
 function environment(): string {

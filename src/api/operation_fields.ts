@@ -3,7 +3,7 @@
  * parsers do not use the schemas, so that they are fast and clients do not load zod.
  */
 import type { z } from "zod";
-import { durationMs, type Warn } from "../lib/duration.ts";
+import { ambiguityOf, durationMs } from "../lib/duration.ts";
 import { invalidRequestTo } from "../lib/errors.ts";
 import { prefixEnd } from "../lib/key_order.ts";
 import { bytesOfJson } from "../lib/key_text.ts";
@@ -18,7 +18,7 @@ interface Field<Value = unknown> {
   readonly names: readonly string[];
   readonly shape: (parts: typeof schemaParts) => z.ZodRawShape;
   /** Throws INVALID_REQUEST. */
-  readonly read: (json: JsonObject, warn?: Warn) => Value;
+  readonly read: (json: JsonObject) => Value;
 }
 
 export type Fields = Readonly<Record<string, Field>>;
@@ -149,11 +149,12 @@ function flag(name: string, invalid: typeof invalidTxn): Field<boolean | null> {
 
 /** Milliseconds. */
 function duration(name: string): Field<number | null> {
-  return field(name, "duration", ({ [name]: given }, warn) => {
+  return field(name, "duration", ({ [name]: given }) => {
     if (given === undefined) return null;
-    const ms = typeof given === "string" ? durationMs(given, warn) : null;
+    const ms = typeof given === "string" ? durationMs(given) : null;
     if (ms !== null) return ms;
-    throw invalidOperation(`${name} is ${quotedValue(given)}, not a duration such as 30s or 5m`);
+    const ambiguity = typeof given === "string" ? ambiguityOf(given) : null;
+    throw invalidOperation(ambiguity ?? `${name} is ${quotedValue(given)}, not a duration such as 30s or 5m`);
   });
 }
 

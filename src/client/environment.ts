@@ -1,5 +1,5 @@
 /** Connection options from the variables and contexts that the CLI uses. */
-import { durationMs } from "../lib/duration.ts";
+import { ambiguityOf, durationMs } from "../lib/duration.ts";
 import type { ConnectOptions } from "./calls.ts";
 import { givenCredentials, withContext, type Variables } from "./contexts.ts";
 import { splitEndpoints } from "../api/endpoints.ts";
@@ -35,10 +35,11 @@ export function optionsFromEnvironment(
   };
   const settings = withContext(given, { env, name: context });
   const { endpoints, ca, cert, key, inline, user, password, token, space } = settings;
-  const timeoutMs =
-    options.timeoutMs ??
-    (timeout === undefined ? undefined : durationMs(timeout, (warning) => console.warn(`PROA_TIMEOUT: ${warning}`)));
-  if (timeoutMs === null) throw invalidCall("Invalid PROA_TIMEOUT: expected a duration such as 150ms or 2s");
+  const timeoutMs = options.timeoutMs ?? (timeout === undefined ? undefined : durationMs(timeout));
+  if (timeoutMs === null)
+    throw invalidCall(
+      `Invalid PROA_TIMEOUT: ${ambiguityOf(timeout ?? "") ?? "expected a duration such as 150ms or 2s"}`,
+    );
   if (user !== undefined && password === undefined)
     throw invalidCall(`Cannot connect as ${withoutCredentials(user)}: PROA_PASSWORD is not set`);
   const tls = {

@@ -23,15 +23,9 @@ const units: readonly (readonly [names: RegExp, ms: number])[] = [
   [/^ns$/, 1e-6],
 ];
 
-/**
- * The milliseconds of a duration such as `150ms`, `1.5h`, `1h30m`, `2 weeks` or `0`; null for anything else.
- *
- * Compatibility (0.3.0): most options read `6M` as minutes. They pass `warn`; without it, that unit is rejected.
- */
-export function durationMs(text: string, warn?: Warn): number | null {
-  const isAmbiguous = ambiguityOf(text) !== null;
-  if (isAmbiguous && (warn === undefined || !/^\d+(\.\d+)?M$/.test(text))) return null;
-  if (isAmbiguous) warn?.(`${text} is read as minutes, not months: write ${text.toLowerCase()}, or 30d for a month`);
+/** The milliseconds of a duration such as `150ms`, `1.5h`, `1h30m`, `2 weeks` or `0`; null for anything else, such as `6M`. */
+export function durationMs(text: string): number | null {
+  if (ambiguityOf(text) !== null) return null;
   const plain = text.trim().toLowerCase();
   if (plain === "0") return 0;
   const part = /(\d+(?:\.\d*)?|\.\d+) *([a-zµμ]+) */y;

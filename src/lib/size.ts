@@ -1,22 +1,16 @@
 /** The grammar of sizes, and their formatter. Every option that takes a size as text uses this file. */
-import type { Warn } from "./duration.ts";
 
 const units = ["B", "KiB", "MiB", "GiB", "TiB"];
 
 /**
  * The bytes of a size such as `4096`, `512MB`, `1.5GiB` or `2Gi`; null for anything else. That includes `512M`, which
  * Docker reads as binary and Kubernetes as decimal.
- *
- * Compatibility (0.3.0): most options read `512Mb` as bytes. They pass `warn`; without it, that unit is rejected.
  */
-export function sizeBytes(text: string, warn?: Warn): number | null {
+export function sizeBytes(text: string): number | null {
   const [, amount, prefix, suffix] = /^(\d{1,16}(?:\.\d{1,6})?) *(?:b?|([kmgt])(b|ib?))$/i.exec(text.trim()) ?? [];
   const power = prefix === undefined ? 0 : 1 + "kmgt".indexOf(prefix.toLowerCase());
   const bytes = Math.round(Number(amount) * (suffix?.toLowerCase() === "b" ? 1000 : 1024) ** power);
-  if (!Number.isSafeInteger(bytes)) return null;
-  if (!/[KMGT]i?b/.test(text)) return bytes;
-  warn?.(`${text} is read as ${bytes} bytes, not as bits: write ${text.replace("b", "B")}`);
-  return warn === undefined ? null : bytes;
+  return Number.isSafeInteger(bytes) ? bytes : null;
 }
 
 /** Formats bytes: `rounded`, as `1.2 KiB`, for a measurement; `exact`, as `1536KiB`, for a value that was configured. */

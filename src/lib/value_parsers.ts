@@ -1,5 +1,5 @@
 /** Parsers for the texts of settings and options: durations, numbers, choices, lists. Their errors state what was expected. */
-import { ambiguityOf, durationMs, durationText, type Warn } from "./duration.ts";
+import { ambiguityOf, durationMs, durationText } from "./duration.ts";
 import { sizeBytes, sizeText } from "./size.ts";
 import { isSpaceName, spaceNameError } from "./space_name.ts";
 
@@ -17,12 +17,8 @@ export class InvalidValueError extends Error {
   override readonly name = "InvalidValueError";
 }
 
-let warn: Warn = () => undefined;
-
-/** Sets the function that reports a duration or size with an ambiguous unit. The parsers accept such a value. */
-export function onAmbiguousUnit(report: Warn): void {
-  warn = report;
-}
+/** No parser warns. */
+export function onAmbiguousUnit(_report: (warning: string) => void): void {}
 
 /** Any text. */
 export const text: Parse<string> = (value) => value;
@@ -36,7 +32,7 @@ export const spaceName: Parse<string> = (value) => {
 /** Milliseconds of a duration such as `150ms`, `1.5s` or `1h30m`, from `minMs` to `maxMs`. */
 export function durationBetween(minMs: number, maxMs: number): Parse<number> {
   return (value) => {
-    const millis = durationMs(value, warn);
+    const millis = durationMs(value);
     if (millis !== null && millis >= minMs && millis <= maxMs) return millis;
     if (millis !== null)
       throw new InvalidValueError(`expected a duration from ${durationText(minMs)} to ${durationText(maxMs)}`);
@@ -52,7 +48,7 @@ export const duration = durationBetween(1, 86_400_000);
 /** Bytes of a size such as `4096`, `512MB`, `1.5GiB` or `2Gi`, from `min` to `max`. */
 export function sizeBetween(min: number, max: number): Parse<number> {
   return (value) => {
-    const bytes = sizeBytes(value, warn);
+    const bytes = sizeBytes(value);
     if (bytes !== null && bytes >= min && bytes <= max) return bytes;
     const range = `from ${sizeText(min, "exact")} to ${sizeText(max, "exact")}`;
     throw new InvalidValueError(`expected a size ${max === Infinity ? "such as 4096, 512KiB or 64MiB" : range}`);

@@ -15,7 +15,6 @@ import { splitLine } from "../../cli/input/shell_words.ts";
 import { main } from "../../cli/main.ts";
 import { outputQueues, stdoutReader, warnings } from "../../cli/output/output.ts";
 import { onLostAccess, warnOfLostAccess } from "../../src/lib/acl.ts";
-import { onAmbiguousUnit } from "../../src/lib/value_parsers.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
 import { libraryName } from "../../src/runtime/unix_datagram.ts";
 import { fixedEnvironment } from "../helpers/child_process.ts";
@@ -106,6 +105,5 @@ async function statusOf(args: readonly string[], { env, cwd = process.cwd() }: R
     stdoutReader.onClosed = () => undefined;
     choices.clear(); // a later cluster may get the same ports
     onLostAccess(ownListener);
-    onAmbiguousUnit(() => undefined);
   }
 }

@@ -10,7 +10,6 @@ const pick = <T>(items: readonly T[]): T => items[below(items.length)] as T;
 const decimal = (): string => `${below(10 ** (1 + below(5)))}${pick(["", "", `.${below(1000)}`])}`;
 const inAnyCase = (text: string): string => text.replace(/./g, (letter) => pick([letter, letter.toUpperCase()]));
 const samples = 2000;
-const ignore = (): void => undefined;
 
 test("a duration is a sequence of numbers with units", () => {
   const texts = ["150ms", "1.5s", "1h30m", "1w", "1 hour 30 min", ".5s", "1.1h", "500us", "0.5ms", "0s", "0"];
@@ -18,20 +17,12 @@ test("a duration is a sequence of numbers with units", () => {
     150, 1500, 5_400_000, 604_800_000, 5_400_000, 500, 3_960_000, 0.5, 0.5, 0, 0,
   ]);
   for (const text of ["", " ", "5", "s", "-1s", "1e3s", "1s2", "1y", "1..5s", "1s,2s", `${"9".repeat(400)}s`])
-    expect(durationMs(text, ignore)).toBe(null);
+    expect(durationMs(text)).toBe(null);
 });
 
-test("an ambiguous unit is accepted only in its released form, and with a warning", () => {
-  const warnings: string[] = [];
-  const warn = (warning: string): number => warnings.push(warning);
-  expect([durationMs("6M", warn), sizeBytes("2Gb", warn)]).toEqual([360_000, 2e9]);
-  expect([durationMs("6MS", warn), durationMs("6Min", warn), sizeBytes("2gb", warn)]).toEqual([6, 360_000, 2e9]);
-  for (const text of ["6 M", "1h6M", "6M1d", "6.M"]) expect(durationMs(text, warn)).toBe(null);
-  expect([durationMs("6M"), sizeBytes("2Gb"), sizeBytes("512M", warn)]).toEqual([null, null, null]);
-  expect(warnings).toEqual([
-    "6M is read as minutes, not months: write 6m, or 30d for a month",
-    "2Gb is read as 2000000000 bytes, not as bits: write 2GB",
-  ]);
+test("the unit M is rejected, and other units ignore case", () => {
+  for (const text of ["6M", "6 M", "1h6M", "6M1d", "6.M"]) expect(durationMs(text)).toBe(null);
+  expect([durationMs("6MS"), durationMs("6Min"), sizeBytes("2Gb"), sizeBytes("512M")]).toEqual([6, 360_000, 2e9, null]);
 });
 
 test("each style formats a duration", () => {
@@ -71,7 +62,7 @@ const unitMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 test("the durations of flags, variables and HTTP keep their released values", () => {
   for (let sample = 0; sample < samples; sample++) {
     const [number, [unit, ms]] = [decimal(), pick(Object.entries(unitMs))];
-    expect(durationMs(number + inAnyCase(unit), ignore)).toBeCloseTo(Math.round(Number(number) * ms * 1000) / 1000, 2);
+    expect(durationMs(number + inAnyCase(unit))).toBeCloseTo(Math.round(Number(number) * ms * 1000) / 1000, 2);
   }
 });
 
@@ -101,6 +92,6 @@ test("the sizes of flags and cluster settings keep their released values", () =>
     const [number, power, suffix] = [decimal(), below(4), pick(["b", "i", "ib"])];
     const unit = power === 0 ? pick(["", "b"]) : `${"kmg"[power - 1]}${suffix}`;
     const bytes = Math.round(Number(number) * (suffix === "b" ? 1000 : 1024) ** power);
-    expect(sizeBytes(number + pick(["", " "]) + inAnyCase(unit), ignore)).toBe(bytes);
+    expect(sizeBytes(number + pick(["", " "]) + inAnyCase(unit))).toBe(bytes);
   }
 });

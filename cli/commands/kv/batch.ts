@@ -8,7 +8,7 @@ import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { libraryClient } from "../../client/library.ts";
 import { lineWords } from "../../input/line_words.ts";
 import { readLines, type Line } from "../../input/line_reader.ts";
-import { jsonLine, out, stdoutReader, warn } from "../../output/output.ts";
+import { jsonLine, out, stdoutReader } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
 import { deletedRangeOf, deletionBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { repeatedName } from "../../input/json_names.ts";
@@ -126,7 +126,7 @@ function parseLine({ number, bytes }: Line): Item | Outcome | null {
   if (first === undefined || first === 0x23) return null;
   try {
     const fields = first === 0x7b ? jsonOf(bytes) : fieldsOf(bytes);
-    return { line: number, operation: batchOperation(fields, warn), fields };
+    return { line: number, operation: batchOperation(fields), fields };
   } catch (error) {
     return {
       line: number,

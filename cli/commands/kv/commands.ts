@@ -31,10 +31,12 @@ export const requestId = option(
 );
 
 /** The option `--message` of a command that writes keys. */
-export const message = {
-  ...option("text", revisionMessage, "why the keys are written; kv history shows it beside the author", { short: "m" }),
-  onRepeat: "reject",
-} as const;
+export const message = option(
+  "text",
+  revisionMessage,
+  "why the keys are written; kv history shows it beside the author",
+  { short: "m" },
+);
 
 const keyOrRange = optional(text, "one key; omit it for a range");
 const ifRev = option("revision", integer(1), "only if the key was last changed at this revision, else exit 6");
@@ -148,10 +150,7 @@ const del = command({
   args: { key: keyOrRange },
   options: {
     ifRev,
-    prefix: {
-      ...prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
-      onRepeat: "reject",
-    },
+    prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
     start: option("key", text, "the first key of a range"),
     end: option("key", text, "the end of the range, exclusive"),
     dryRun: flag("list the keys that would be deleted"),
@@ -335,7 +334,7 @@ const edit = command({
 });
 
 const span = {
-  prefix: { ...prefixOption("all keys with this prefix"), onRepeat: "reject" as const },
+  prefix: prefixOption("all keys with this prefix"),
   start: option("key", text, "the first key of a range"),
   end: option("key", text, "the end of a range, exclusive"),
   rev: option("revision", revisionNumber, "the older revision", { defaultText: "for one key, its previous version" }),

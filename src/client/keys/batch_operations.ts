@@ -1,5 +1,4 @@
 /** The operations of `kv batch` and `POST /v1/batch`: one JSON object each, and one for the result of each. */
-import type { Warn } from "../../lib/duration.ts";
 import { ProaError, type Hint } from "../../lib/errors.ts";
 import { isRecord } from "../../lib/json.ts";
 import { leaseError, readGrantedLease, type CommandResult, type PutCommand } from "../../wire/mod.ts";
@@ -23,11 +22,11 @@ const readOp = opReader(batchFields, invalid);
 const latest = { consistency: "linearizable", revision: null } as const;
 
 /** Parses one operation. Throws INVALID_REQUEST or TOO_LARGE if every node would reject it. */
-export function batchOperation(value: unknown, warn?: Warn): Operation<BatchResult> {
+export function batchOperation(value: unknown): Operation<BatchResult> {
   if (!isRecord(value)) throw invalid("an operation must be an object");
   switch (readOp(value)) {
     case "put":
-      return putOf(value, warn);
+      return putOf(value);
     case "get":
       return getOf(value);
     case "del":
@@ -36,14 +35,14 @@ export function batchOperation(value: unknown, warn?: Warn): Operation<BatchResu
 }
 
 /** The put that `json` describes, without `op`. Throws INVALID_REQUEST. */
-export function putCommandOf(json: JsonObject, warn?: Warn): PutCommand {
+export function putCommandOf(json: JsonObject): PutCommand {
   const { key, value, ifRev, ifAbsent, lease, ttl } = batchFields.put;
   ({ key, value, ifRev, ifAbsent, lease, ttl }) satisfies typeof batchFields.put; // no field is left unread
   const mustBeAbsent = ifAbsent.read(json) === true;
   const revision = ifRev.read(json);
   if (mustBeAbsent && revision !== null) throw invalid("if_absent and if_rev are mutually exclusive");
   const leaseId = lease.read(json);
-  const ttlMs = ttl.read(json, warn);
+  const ttlMs = ttl.read(json);
   if (leaseId !== null && ttlMs !== null) throw invalid("lease and ttl are mutually exclusive");
   return {
     key: key.required(json),
@@ -54,8 +53,8 @@ export function putCommandOf(json: JsonObject, warn?: Warn): PutCommand {
   };
 }
 
-function putOf(json: JsonObject, warn?: Warn): Operation<BatchResult> {
-  const command = putCommandOf(json, warn);
+function putOf(json: JsonObject): Operation<BatchResult> {
+  const command = putCommandOf(json);
   return mapResult(
     putOperation(command),
     conditionalResult("put", (result) => {

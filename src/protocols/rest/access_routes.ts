@@ -21,7 +21,6 @@ import { authorize, awaitApplied, afterChange } from "../../service/call.ts";
 import { rootRole } from "../../auth/policy_state.ts";
 import type { Exchange } from "./request/exchange.ts";
 import type { Json } from "../../api/types.ts";
-import { warnAbout } from "./request/responses.ts";
 import { secretsIn } from "../../lib/secrets.ts";
 
 export const accessHandlers = routeHandlers({
@@ -36,7 +35,7 @@ export const accessHandlers = routeHandlers({
     return { enabled };
   },
   async "POST /v1/auth/token"(exchange, { body: { user: name, password, ttl } }) {
-    const ttlMs = ttl === undefined ? tokenTtlMs.usual : (durationMs(ttl, warnAbout(exchange)) ?? 0);
+    const ttlMs = ttl === undefined ? tokenTtlMs.usual : (durationMs(ttl) ?? 0);
     if (!(ttlMs >= tokenTtlMs.min && ttlMs <= tokenTtlMs.max))
       throw invalidRequest(
         "sign in",

@@ -21,7 +21,7 @@ import {
   type RouteMethod,
   timeoutOf,
 } from "./request/exchange.ts";
-import { emptyResponse, errorResponse, viewHeaders, withWarning } from "./request/responses.ts";
+import { emptyResponse, errorResponse, viewHeaders } from "./request/responses.ts";
 import type { SpaceTarget } from "./spaces/in_space.ts";
 import { relayToHost } from "./spaces/relay.ts";
 import { watchHandlers } from "./watch/watch_routes.ts";
@@ -124,7 +124,7 @@ export async function serveRoute(exchange: Exchange, route: Route | undefined): 
     const isRemote = routeMethod.needsReplica === true && !context.node.hosts(context.group);
     return isRemote
       ? relayToHost(exchange)
-      : withWarning(request, await routeMethod.handler(needs === "keys" ? exchange : withRequirement(exchange, needs)));
+      : await routeMethod.handler(needs === "keys" ? exchange : withRequirement(exchange, needs));
   }
   return errorResponse(context, methodNotAllowed(route, request.method, allow), { status: 405, headers: { allow } });
 }

@@ -19,9 +19,9 @@ function withNode(use: (run: Proa, spawn: Proa) => Promise<void>): Promise<void>
   });
 }
 
-test("6M means six minutes at every entry point that accepted it, with a warning", () =>
+test("every entry point rejects the duration 6M", () =>
   withSingleNode(async ({ endpoint }) => {
-    const warning = "6M is read as minutes, not months: write 6m, or 30d for a month";
+    const reason = "the unit M is ambiguous";
     const env = { PROA_ENDPOINTS: endpoint };
     const batch = '{"op":"put","key":"a","value":"1","ttl":"6M"}';
     const runs = await Promise.all([
@@ -30,15 +30,15 @@ test("6M means six minutes at every entry point that accepted it, with a warning
       executable(["lease", "ls"], { env: { ...env, PROA_TIMEOUT: "6M" } }),
       executable(["kv", "batch"], { env, stdin: `${batch}\n${batch}\n` }),
     ]);
-    for (const run of runs) expect(run).toMatchObject({ status: 0, stderr: `proa: warning: ${warning}\n` });
+    for (const run of runs) expect(run).toMatchObject({ status: 2, stderr: expect.stringContaining(reason) });
     const responses = await Promise.all([
       fetch(`http://${endpoint}/v1/kv/b?ttl=6M`, { method: "PUT", body: "1" }),
       fetch(`http://${endpoint}/v1/leases`, { method: "POST", body: '{"ttl":"6M"}' }),
       fetch(`http://${endpoint}/v1/batch`, { method: "POST", body: `{"ops":[${batch}]}` }),
     ]);
-    for (const { headers } of responses) expect(headers.get("warning")).toBe(`299 proa "${warning}"`);
+    for (const response of responses) expect(await response.text()).toContain(reason);
     const { leases } = JSON.parse((await proa(["lease", "ls", "--json"], { env })).stdout);
-    expect(leases.map((lease: { ttl_ms: number }) => lease.ttl_ms)).toEqual(Array(4).fill(360_000));
+    expect(leases).toEqual([]);
   }));
 
 test("a lease is granted, renewed, shown, listed and revoked", () =>

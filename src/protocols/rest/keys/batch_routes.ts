@@ -8,7 +8,7 @@ import { pieceSizesOf } from "../../../service/limits.ts";
 import { concatInSlices, mapInSlices } from "../../../service/slices.ts";
 import { type BatchItem, BatchResults } from "./batch_results.ts";
 import type { Exchange } from "../request/exchange.ts";
-import { encodedJsonResponse, largeJsonResponse, warnAbout } from "../request/responses.ts";
+import { encodedJsonResponse, largeJsonResponse } from "../request/responses.ts";
 import { txnOfJson, txnResultJson } from "./txn_json.ts";
 import { runTransaction } from "../../../service/keys/keys.ts";
 import { idempotent } from "./idempotency.ts";
@@ -68,7 +68,6 @@ function bytesOf(parts: readonly Uint8Array[]): number {
 /** Parses all operations before any runs, so that an invalid request has no effect. */
 async function operationsOf(value: unknown, exchange: Exchange): Promise<readonly BatchItem[]> {
   const operationsMax = exchange.context.limits.queriesMax;
-  const warn = warnAbout(exchange);
   const operations = isRecord(value) ? value["ops"] : undefined;
   if (!isRecord(value) || !Array.isArray(operations) || Object.keys(value).length !== 1) {
     throw invalid('the body is not {"ops":[…]}');
@@ -80,7 +79,7 @@ async function operationsOf(value: unknown, exchange: Exchange): Promise<readonl
   }
   return mapInSlices([...(operations as unknown[]).entries()], ([at, operation]) => {
     try {
-      return { operation: batchOperation(operation, warn) };
+      return { operation: batchOperation(operation) };
     } catch (error) {
       if (!(error instanceof ProaError)) throw error;
       throw error.with({ message: `${error.message} (operation ${at + 1} of the batch; nothing was run)` });

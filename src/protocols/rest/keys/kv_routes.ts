@@ -16,7 +16,7 @@ import {
   validateTtl,
 } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
-import { bytesResponse, emptyResponse, warnAbout, largeJsonResponse } from "../request/responses.ts";
+import { bytesResponse, emptyResponse, largeJsonResponse } from "../request/responses.ts";
 import { resolveAt } from "./at_parameter.ts";
 import { conditionOf, isListed, readConditions, tagOfRevision } from "./conditions.ts";
 import { type LazyPage, rangePage } from "./kv_json.ts";
@@ -78,7 +78,7 @@ async function putKey(
   query: Query<"PUT /v1/kv/{key}">,
 ): Promise<Json<"writeResult">> {
   const { context, request, deadline, memory } = exchange;
-  const leaseOptions = leaseOptionsOf(exchange, query);
+  const leaseOptions = leaseOptionsOf(query);
   const condition = conditionOf(exchange, "put");
   const hasLargeValue = query.large === true;
   const bytesMax = (hasLargeValue ? commandHardLimits : context.limits).valueBytesMax;
@@ -96,14 +96,11 @@ async function putKey(
 }
 
 /** The lease that the key is attached to. */
-function leaseOptionsOf(
-  exchange: Exchange,
-  { lease, ttl }: Query<"PUT /v1/kv">,
-): { readonly lease?: number } | { readonly ttlMs: number } {
+function leaseOptionsOf({ lease, ttl }: Query<"PUT /v1/kv">): { readonly lease?: number } | { readonly ttlMs: number } {
   if (ttl === undefined) return lease === undefined ? {} : { lease };
   if (lease !== undefined)
     throw invalidRequest("put", "lease and ttl are mutually exclusive", "ttl grants a lease of its own");
-  const ttlMs = ttlOfText("put", ttl, warnAbout(exchange));
+  const ttlMs = ttlOfText("put", ttl);
   const ttlError = validateTtl("put", ttlMs);
   if (ttlError !== null) throw new ProaError(ttlError.code, ttlError.message);
   return { ttlMs };

@@ -1,6 +1,6 @@
 /** The routes under /v1/leases (docs/reference/http.md). A lease is a time after which the keys that are attached to it are deleted. */
 import { jsonBytes, percentEncode } from "../../../lib/key_text.ts";
-import { durationMs, type Warn } from "../../../lib/duration.ts";
+import { ambiguityOf, durationMs } from "../../../lib/duration.ts";
 import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { successor } from "../../../lib/key_order.ts";
@@ -15,7 +15,6 @@ import {
   type LeaseView,
   readGrantedLease,
 } from "../../../wire/mod.ts";
-import { warnAbout } from "../request/responses.ts";
 import { idempotent } from "./idempotency.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import type { Json } from "../../../api/types.ts";
@@ -28,7 +27,7 @@ const invalid = invalidRequestTo(
 
 export const leaseHandlers = routeHandlers({
   async "POST /v1/leases"(exchange, { body }) {
-    const command = grantOf(body, warnAbout(exchange));
+    const command = grantOf(body);
     return grantJson(await changeLease(idempotent(exchange), "grant a lease", command));
   },
   "POST /v1/leases/{id}/keep-alive": async (exchange, { name: id }) =>
@@ -47,13 +46,17 @@ export const leaseHandlers = routeHandlers({
 });
 
 /** Parses a TTL. Throws INVALID_REQUEST if it is not a duration. The command checks its bounds. */
-export function ttlOfText(action: string, text: string, warn: Warn): number {
-  const ttlMs = durationMs(text, warn);
+export function ttlOfText(action: string, text: string): number {
+  const ttlMs = durationMs(text);
   if (ttlMs !== null && Number.isSafeInteger(ttlMs)) return ttlMs;
-  throw invalidRequest(action, `ttl is ${quotedValue(text)}, not a duration`, "for example 30s, 5m, 12h or 7d");
+  throw invalidRequest(
+    action,
+    ambiguityOf(text) ?? `ttl is ${quotedValue(text)}, not a duration`,
+    "for example 30s, 5m, 12h or 7d",
+  );
 }
 
-function grantOf(body: unknown, warn: Warn): LeaseCommand {
+function grantOf(body: unknown): LeaseCommand {
   if (!isRecord(body)) throw invalid("the body is not a JSON object");
   const unknown = Object.keys(body).find((name) => name !== "ttl" && name !== "id");
   if (unknown !== undefined) throw invalid(`there is no field ${JSON.stringify(unknown)}`);
@@ -61,7 +64,7 @@ function grantOf(body: unknown, warn: Warn): LeaseCommand {
   if (typeof ttl !== "string") throw invalid("ttl is not a string such as 30s");
   const isId = typeof id === "number" && Number.isSafeInteger(id) && (id > 0 || body["id"] === undefined);
   if (!isId) throw invalid(`id is ${quotedValue(id)}, not a positive integer`);
-  return { kind: "grant", id, ttlMs: ttlOfText("grant a lease", ttl, warn) };
+  return { kind: "grant", id, ttlMs: ttlOfText("grant a lease", ttl) };
 }
 
 function grantJson(result: CommandResult): Json<"grantResult"> {

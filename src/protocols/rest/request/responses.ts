@@ -39,19 +39,9 @@ export function viewHeaders({ node, group, router }: Responder): ResponseHeaders
   return headers;
 }
 
-const warnings = new WeakMap<ServerRequest, string>();
-
-/** Records a warning about a value in `request`, for {@link withWarning}. */
-export function warnAbout({ request }: { readonly request: ServerRequest }): Warn {
-  return (warning) => void warnings.set(request, warning);
-}
-
-/** Adds the last warning about `request` as a `Warning` header (RFC 7234, section 5.5). */
-export function withWarning(request: ServerRequest, response: ServerResponse): ServerResponse {
-  const warning = warnings.get(request);
-  if (warning === undefined) return response;
-  const { body, status, headers } = response;
-  return new ServerResponse(body, { status, headers: { ...headers, warning: `299 proa "${warning}"` } });
+/** No parser warns. */
+export function warnAbout(_exchange: Exchange): Warn {
+  return () => undefined;
 }
 
 export interface ResponseOptions {
