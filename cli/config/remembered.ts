@@ -40,8 +40,7 @@ const forgetAdvice = "start once with all flags, and with --reset-settings";
 
 /** The record of `data`. A start that inherits nothing does not depend on it. Throws DATA_CORRUPT. */
 export function lastStartOf(data: string, given: Sources): StartRecord | null {
-  const isNeeded = inherits(given) && givenValues(given).insecure === undefined;
-  return isNeeded ? readStartRecord(data) : unlessFailed(() => readStartRecord(data));
+  return inherits(given) ? readStartRecord(data) : unlessFailed(() => readStartRecord(data));
 }
 
 /**
@@ -50,6 +49,11 @@ export function lastStartOf(data: string, given: Sources): StartRecord | null {
  */
 function inherits({ typed }: Sources): boolean {
   return typed.existing === true && typed.resetSettings !== true;
+}
+
+/** Whether the start drops even the security settings of the last start. */
+export function forgetsSecurity(given: Sources): boolean {
+  return given.typed.resetSettings === true && givenValues(given).insecure === true;
 }
 
 /** Throws USAGE. */
@@ -69,8 +73,7 @@ export async function combineStarts(given: Sources, data: string, last: StartRec
 async function inheritingStart(named: Sources, data: string, last: StartRecord): Promise<Start> {
   const hasNewFile = named.file !== null && storedPath(named.file.path, data) !== last.config;
   const given = hasNewFile ? named : { ...named, file: null };
-  // The settings of a start with --insecure were given together with that flag, so it does not replace them.
-  const replacing = { ...givenValues(given), ...(last.insecure === true && { insecure: false }) };
+  const replacing = givenValues(given);
   const omitted = omittedNames(given, data, last);
   const kept = omitted.filter((name) => !isReplaced(name, replacing));
   const lost = omitted.filter((name) => isReplaced(name, replacing));
@@ -105,7 +108,7 @@ async function inheritingStart(named: Sources, data: string, last: StartRecord):
 function droppedFlags(given: Sources, data: string, last: StartRecord): readonly string[] {
   const values = givenValues(given);
   const lost = omittedNames(given, data, last).filter(
-    (name) => settingOf(name).inherited !== "always" || isReplaced(name, values),
+    (name) => forgetsSecurity(given) || settingOf(name).inherited !== "always" || isReplaced(name, values),
   );
   return [...flagsOf(last.settings, lost, data), ...(given.file === null ? configFlags(last.config, data) : [])];
 }
@@ -129,7 +132,7 @@ function overriddenKeys(sources: Sources, earlier: readonly string[] = []): read
   const hasAddress = (flags.servers ?? flags.advertise) !== undefined;
   return [...(sources.file?.values.keys() ?? [])].flatMap((name) => {
     const { key, inherited } = settingOf(name);
-    if (inherited !== "never" || name === "insecure") return [];
+    if (inherited !== "never") return [];
     const isOverridden = flags[name] !== undefined || (hasAddress && addressNames.includes(name));
     return isOverridden || earlier.includes(key) ? [key] : [];
   });
@@ -154,7 +157,6 @@ function recordOf(
     settings: textsOf(flags, data),
     config: piped === null ? storedPath(file?.path, data) : textsOf(piped, data),
     overridden: piped === null && overridden.length > 0 ? overridden : undefined,
-    insecure: (flags.insecure ?? piped?.insecure) || undefined,
     has_privileged_port: last?.has_privileged_port,
     backup_to: last?.backup_to,
     peers: last?.peers,
@@ -182,7 +184,8 @@ function readTexts(texts: SettingTexts, names: readonly NodeSettingName[], data:
 function textsOf(settings: Settings, data: string): SettingTexts {
   const entries = settingNames.flatMap((name) => {
     const { key, type, inherited } = settingOf(name);
-    if (inherited === "never" || settings[name] === undefined) return [];
+    // The server records `insecure`, because only the server knows whether the node still needs it.
+    if (inherited === "never" || name === "insecure" || settings[name] === undefined) return [];
     const text = flagText(type, settings[name]);
     return [[key, type.shape === "path" ? storedPath(text, data) : text] as const];
   });

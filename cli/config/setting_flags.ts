@@ -21,7 +21,7 @@ export const nodeSettingFlags = Object.fromEntries(
 
 /** It is no setting, because a variable or a file never repeats the settings of the last start. */
 export const resetSettingsFlag = flag(
-  "restart like --existing, but drop the settings of the last start that are not given again; security settings stay",
+  "restart like --existing, but drop the settings of the last start that are not given again; security settings stay, unless --insecure is given",
 );
 
 /** The keys of a setting in a configuration file: the current key, then the former key of a renamed setting. */

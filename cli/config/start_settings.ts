@@ -4,6 +4,7 @@ import { defaultDataDirectory } from "../../src/host/state_paths.ts";
 import { memoryLimit } from "../../src/runtime/memory_limit.ts";
 import { securityFile } from "../../src/storage/mod.ts";
 import { type NodeSettingName, type NodeSettingValues, settingNames } from "../../src/server/node_settings.ts";
+import { forgetsSecurity } from "./remembered.ts";
 import { givenValues, type SourcedValue, sourcedSettings, type Sources, valuesOf } from "./resolve.ts";
 
 /** The data directory that these sources select. A node of a static cluster has no default. */
@@ -24,7 +25,7 @@ export async function withRecordedSecurity(
 ): Promise<Map<NodeSettingName, SourcedValue>> {
   const { inheritedSettings } = await import("../../src/server/recorded_security.ts"); // a start loads the server later
   const settings = new Map(sourcedSettings(sources));
-  const inherited = inheritedSettings(data, givenValues(sources));
+  const inherited = forgetsSecurity(sources) ? {} : inheritedSettings(data, givenValues(sources));
   for (const name of settingNames)
     if (inherited[name] !== undefined) settings.set(name, { value: inherited[name], source: join(data, securityFile) });
   return settings;

@@ -25,6 +25,7 @@ import { systemServicePlatform } from "../service/platform.ts";
 import { localAddressOf } from "../api/listen_address.ts";
 import { plainHttp } from "../client/security.ts";
 import { PeerApi } from "../service/routing/peer_api.ts";
+import { requiresCredentials } from "./unprotected_ports.ts";
 import { tokenFileIn } from "./token_file.ts";
 import type { Listen } from "../net/http/stream.ts";
 import { listenNode } from "../runtime/node_tcp.ts";
@@ -100,6 +101,7 @@ export async function openClientPorts(
     page: settings.noUi === true ? null : async (request) => (await import("../ui/serve.ts")).servePage(request),
     machine: { ...machineOf(runtime, { directory: data, snapshots: snapshotsDirectory }), checkFiles },
     tls: secure?.service ?? null,
+    requiresCredentials: requiresCredentials(settings, bound),
     start: {
       replicate: formatHostPort(bound.replicate),
       service: formatHostPort(sharedPort?.servicePort === "closed" ? bound.replicate : bound.service),

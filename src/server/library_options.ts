@@ -34,6 +34,7 @@ export async function startOptionsOf(options: NodeOptions): Promise<StartOptions
     etcd: options.etcd,
     existing: options.existing,
     insecure: options.insecure,
+    forgets: options.insecure === true ? "credentials" : undefined,
     cert: tls?.cert,
     key: tls?.key ?? undefined,
     ca: tls?.ca ?? undefined,

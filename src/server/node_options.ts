@@ -30,8 +30,8 @@ export interface BaseNodeOptions {
   /** Fails unless `data` holds a node, so that a volume that is not mounted never becomes a new cluster. */
   readonly existing?: boolean;
   /**
-   * Drops the TLS and cluster key settings that the directory remembers from the last start, and allows an
-   * unauthenticated peer port in a cluster with users.
+   * Allows the node to serve other hosts without TLS or credentials. The directory remembers that while the node needs it.
+   * The start then has only the given `tls` and `clusterKeyFile`, and does not inherit them from the last start.
    */
   readonly insecure?: boolean;
   /** The peer transport, which must be the same on all nodes. Default: `tcp`. */
@@ -40,7 +40,8 @@ export interface BaseNodeOptions {
   readonly clusterKeyFile?: string;
   /**
    * Enables TLS on both ports (for peers, with the `tcp` transport), using a node certificate signed by the CA. `cert`
-   * is that certificate. Changed files are reloaded. Default: plain HTTP and TCP.
+   * is that certificate. Changed files are reloaded. Default: plain HTTP and TCP, which require loopback addresses
+   * or `insecure`.
    *
    * The `mode` `both` is for a migration: it also accepts plain connections, and uses them for nodes without TLS.
    * `clientCertificates` says whether clients must present a certificate.

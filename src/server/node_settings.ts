@@ -55,7 +55,7 @@ interface Row {
    */
   readonly inherited: "never" | "existing" | "always";
   /** A start that gives one of these settings does not inherit this one. */
-  readonly replacedBy?: readonly ("insecure" | "cert" | "auditLog" | "servers" | "advertise" | "join" | "transport")[];
+  readonly replacedBy?: readonly ("cert" | "auditLog" | "servers" | "advertise" | "join" | "transport")[];
   /** The key among the recorded security settings. Default: `key`. */
   readonly recordKey?: string;
   /** The field of `StartOptions` that receives the value. Default: the name of the setting. */
@@ -75,8 +75,8 @@ const mtuMin = 512;
 /** The largest UDP payload over IPv4. */
 const mtuMax = 65_507;
 
-const newCertificate = ["insecure", "cert"] as const;
-const newAddress = ["insecure", "servers", "advertise", "join"] as const;
+const newCertificate = ["cert"] as const;
+const newAddress = ["servers", "advertise", "join"] as const;
 
 export const nodeSettings = {
   // Identity, addresses and the data directory.
@@ -192,10 +192,10 @@ export const nodeSettings = {
     description: "the lifetime of that certificate, 365d unless given; it is renewed after half of this time",
   },
   insecure: {
-    inherited: "never",
+    inherited: "always",
     type: onOrOff,
     description:
-      "drop the security settings that the data directory remembers, and allow an unauthenticated peer port in a cluster with users",
+      "serve other hosts without TLS or credentials, and remember that while the node needs it; with --reset-settings, also drop the remembered security settings",
   },
 
   // Timeouts, snapshots and memory.
@@ -268,7 +268,6 @@ export const nodeSettings = {
   },
   clusterKeyFile: {
     inherited: "always",
-    replacedBy: ["insecure"],
     type: pathOf("file"),
     key: "transport.cluster_key_file",
     sample: "./cluster.key",
@@ -276,7 +275,6 @@ export const nodeSettings = {
   },
   cert: {
     inherited: "always",
-    replacedBy: ["insecure"],
     type: pathOf("file"),
     key: "tls.cert",
     sample: "./tls/node-1.crt",
@@ -344,7 +342,6 @@ export const nodeSettings = {
   },
   auditLog: {
     inherited: "always",
-    replacedBy: ["insecure"],
     type: pathOf("file"),
     key: "audit.log",
     sample: "./audit.jsonl",
@@ -352,7 +349,7 @@ export const nodeSettings = {
   },
   auditWrites: {
     inherited: "always",
-    replacedBy: ["insecure", "auditLog"],
+    replacedBy: ["auditLog"],
     type: onOrOff,
     key: "audit.writes",
     description: "also record every key write in the audit log",

@@ -61,10 +61,16 @@ type GivenSettings = Partial<Record<NodeSettingName, unknown>>;
 
 /** Adds the recorded options that a start omits, and reads the key. Throws USAGE if the start would be less secure. */
 export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
-  const stored = given.insecure === true ? {} : readRecord(given.data);
+  const stored = given.forgets !== undefined ? {} : readRecord(given.data);
   const options = { ...given, ...inheritedSecurity(given) };
   const { transport = "tcp", clusterKeyFile: keyFile, mtu } = options;
-  if ("tls.cert" in stored && stored["transport.kind"] === "tcp" && transport === "udp" && keyFile === undefined) {
+  if (
+    "tls.cert" in stored &&
+    stored["transport.kind"] === "tcp" &&
+    transport === "udp" &&
+    keyFile === undefined &&
+    options.insecure !== true
+  ) {
     throw new ProaError("USAGE", "Cannot switch to UDP: TLS protected the peer port, and it does not cover UDP", {
       hint: "add --cluster-key-file, or accept an open peer port with --insecure",
     });
@@ -87,19 +93,21 @@ export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
 
 /** The recorded options that a start with the options `given` inherits. Throws DATA_CORRUPT. */
 export function inheritedSecurity(
-  given: SecurityOptions & Pick<StartOptions, "data" | "insecure" | "servers" | "advertise" | "join" | "etcdMember">,
+  given: SecurityOptions & Pick<StartOptions, "data" | "forgets" | "servers" | "advertise" | "join" | "etcdMember">,
 ): SecurityOptions {
-  const inherited = inheritedSettings(given.data, {
+  const { data, forgets, etcdMember } = given;
+  if (forgets === "all") return {}; // even if the record is corrupt
+  const inherited = inheritedSettings(data, {
     ...settingsIn(given),
     servers: given.servers.length > 0 ? given.servers : undefined,
-    cert: given.cert ?? given.etcdMember, // etcd's flags state all certificates
+    ...(etcdMember !== undefined && { cert: true, insecure: false }), // etcd's flags state all certificates
+    ...(forgets === "credentials" && { cert: true, clusterKeyFile: true }),
   });
   return settingsAs("option", inherited);
 }
 
 /** The recorded settings that a start with the settings `given` inherits. Throws DATA_CORRUPT. */
 export function inheritedSettings(data: string, given: GivenSettings): Partial<NodeSettingValues> {
-  if (given.insecure === true) return {}; // even if the record is corrupt
   const stored = readRecord(data);
   const inherited = securityNames.flatMap((name) => {
     const { recordKey, type } = settingOf(name);
@@ -131,8 +139,8 @@ export function keepsServicePort(data: string, { replicate, service }: Server): 
 
 /** Requires the lock of the data directory. */
 export function recordSecurity(settings: NodeSettings, hasServicePort: boolean, logger: Logger): void {
-  const { data, etcdMember, insecure } = settings;
-  const kept = insecure === true ? [] : protectionsIn(readRecord(data));
+  const { data, etcdMember, forgets } = settings;
+  const kept = forgets !== undefined ? [] : protectionsIn(readRecord(data));
   const protections = etcdMember === undefined ? kept : protectionsOf(etcdMember);
   const etcdFields = {
     ...(protections.length > 0 && { [protectionsKey]: protections.join() }),
@@ -198,7 +206,7 @@ function rejectDroppedProtections({ data, etcdMember, etcdPort, tls }: NodeSetti
   if (dropped.length === 0) return;
   const hint = etcdMember
     ? `add ${dropped.map((name) => flagsByProtection[name]).join("; ")}. To drop them, start once with PROA_INSECURE=true`
-    : `start it with its usual flags: ${restartCommand(data)}. To drop them, start once with --insecure`;
+    : `start it with its usual flags: ${restartCommand(data)}. To drop them, start once with --reset-settings --insecure`;
   throw new ProaError("USAGE", `The flags omit protections that this member last ran with: ${dropped.join(", ")}`, {
     hint,
   });
@@ -233,7 +241,10 @@ function protectionsIn({ [protectionsKey]: text, "tls.ca": ca }: SecurityRecord)
 
 /** Empty unless the directory holds a node. */
 function readRecord(data: string): SecurityRecord {
-  const parse = ({ settings }: SecurityRecord): SecurityRecord | undefined =>
-    isRecord(settings) ? settings : undefined;
+  const parse = ({ settings, start }: SecurityRecord): SecurityRecord | undefined => {
+    if (!isRecord(settings)) return undefined;
+    // Files of 0.7.0 have this setting in the record of the start.
+    return isRecord(start) && start["insecure"] === true ? { insecure: "true", ...settings } : settings;
+  };
   return (hasIdentity(data) ? readSecurityFile(data, parse) : null) ?? {};
 }

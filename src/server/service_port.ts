@@ -80,6 +80,8 @@ export interface ServiceOptions {
   readonly machine?: HostStatistics;
   /** Null or omitted for plain HTTP. */
   readonly tls?: ServiceTls | null;
+  /** Whether clients need a certificate while authentication is disabled. Default: only in a cluster with its own CA. */
+  readonly requiresCredentials?: boolean;
   /** Default: the listener of `tls`, or else that of the runtime. */
   readonly listen?: Listen | undefined;
   readonly jwt?: JwtTokens | null;
@@ -121,6 +123,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     audit,
     jwt: options.jwt ?? null,
     trust: tls?.trust ?? null,
+    requiresCredentials: options.requiresCredentials ?? false,
     probeCertificate: tls?.probeCertificate,
   });
   const bodies = new BodyReceiver(clock, limits);

@@ -18,7 +18,6 @@ export interface StartRecord {
   /** The keys of that file that a one-time flag has replaced, such as `advertise` after a move. */
   readonly overridden?: readonly string[] | undefined;
   /** The remaining fields tell `proa node install` what the node needs. No start inherits them. */
-  readonly insecure?: true | undefined;
   readonly has_privileged_port?: true | undefined;
   readonly backup_to?: string | undefined;
   /** The service addresses of the other members, for a repair after the loss of `raft.db`. */

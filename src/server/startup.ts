@@ -72,6 +72,7 @@ import { rejoinAdvice } from "../host/node_process.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
 import { membershipsOf } from "./checks/content_rules.ts";
 import { checkPorts } from "./checks/ports.ts";
+import { needsInsecure, rejectIneffectiveSettings, unprotectedPortError } from "./unprotected_ports.ts";
 
 /** What differs between a node of the store and a replica of `proa/raft`. */
 export interface Application<T> {
@@ -80,6 +81,10 @@ export interface Application<T> {
   readonly rules: ContentRules;
   /** Throws to refuse the start. Must not change a file. */
   check(settings: NodeSettings, planned: PlannedStart): Promise<void> | void;
+  /** Whether the application has users, and can deny the clients that are not signed in. */
+  readonly hasUsers?: boolean;
+  /** Whether the node has or will get certificates from the CA of its cluster. May take as long as a start. */
+  hasOwnCa?(settings: NodeSettings, planned: PlannedStart): boolean;
   /** Runs under the lock of the directory when all checks have passed, before TLS is set up. */
   prepare?(): Promise<void>;
   /** The page size of a new log. */
@@ -191,7 +196,11 @@ async function start<T>(
   const { self, isOpen } = planned;
   const bound = { ...planned.bound };
   await application.check(settings, planned);
+  const hasOwnCa = (): boolean => application.hasOwnCa?.(settings, planned) ?? false;
+  rejectIneffectiveSettings(settings, hasOwnCa);
   for (const { host } of [bound.replicate, bound.service]) await waitForName(host, logger);
+  const unprotected = await unprotectedPortError(settings, bound, { hasUsers: application.hasUsers ?? false });
+  if (unprotected !== null && !(settings.tls === null && hasOwnCa())) throw unprotected;
   await checkPorts(settings, bound, runtime);
 
   for (const reason of held.losses) logger.log("warn", "the newest writes are missing", { reason });
@@ -260,11 +269,7 @@ async function start<T>(
   if (!isManaged(settings)) void secure?.tls.warnOfRefusal(); // a managed node issues its own certificates
   await environment.beforeListening?.(member);
   await attached.beforeListening?.(self);
-  if (isOpen) {
-    const reason =
-      "without a cluster key or certificates, anyone who can reach the peer port can read and change all data";
-    logger.log("warn", "no cluster key", { replicate: formatHostPort(bound.replicate), reason });
-  }
+  if (unprotected !== null) throw unprotected; // a start that sets up its CA has begun again by now
 
   const own = addressesOf(self);
   const hasServicePort = sharedPort === null || keepsServicePort(data, own);
@@ -291,7 +296,8 @@ async function start<T>(
     followMember: (server) => discovery.follow(server),
   });
   // Only a start that succeeds changes the recorded security, the cluster's addresses, or files outside the directory.
-  recordSecurity(secured, hasServicePort, logger);
+  const isInsecure = settings.insecure === true && managedMember(data) === null && needsInsecure(settings, bound);
+  recordSecurity({ ...secured, insecure: isInsecure || undefined }, hasServicePort, logger);
   const recordMember = memberRecorder(settings, member, environment);
   member.onChange(recordMember);
   recordMember();
@@ -359,10 +365,6 @@ async function planStart(
   // A managed node has yet to renew its certificate.
   if (tls !== null && managedMember(data) === null)
     (await import("./secure_node.ts")).secureNode(tls, logger, { hasPeers });
-  if (tls === null && (settings.tlsMode ?? settings.clientCerts) !== undefined)
-    logger.log("warn", "--tls and --client-certs have no effect without a certificate: this node serves plain HTTP", {
-      hint: "issue one with proa cert node, and pass it with --cert",
-    });
   checkServerList(settings, membership, changedIndex);
   const hasAddress = [...serversOf(settings), ...servers, ...(settings.joined ?? [])].some(
     (server) => server.id === id,

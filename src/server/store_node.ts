@@ -77,6 +77,8 @@ export async function startStoreNode(
           throw openPeerPortError(settings.id);
         await checkClientFiles(settings, environment.logger);
       },
+      hasUsers: true,
+      hasOwnCa: (settings, planned) => managed.hasOwnCa(settings, planned),
       prepare: () => managed.renewCertificates(options.data),
       get certificatePolicy() {
         return managed.certificatePolicy;

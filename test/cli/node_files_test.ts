@@ -36,7 +36,7 @@ test("a restart reads the stored membership and inherits security settings", () 
     ]);
     const { cert, tlsMode, listenService } = restart({});
     expect([cert, tlsMode, listenService?.host]).toEqual(["/n.crt", "both", "127.0.0.1"]);
-    expect([restart({ cert: "/n.crt" }).tlsMode, restart({ insecure: true }).cert]).toEqual([undefined, undefined]);
+    expect([restart({ cert: "/n.crt" }).tlsMode, restart({ forgets: "all" }).cert]).toEqual([undefined, undefined]);
     expect(() => restart({ transport: "udp" })).toThrow("Cannot switch to UDP");
     writeStateFile(join(data, "security.json"), "{");
     expect(() => restart({})).toThrow("is corrupt");

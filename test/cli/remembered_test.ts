@@ -22,12 +22,11 @@ type Values = Partial<Record<NodeSettingName, unknown>>;
 // The model states the rules itself, so that a wrong column in the table fails the test.
 const words = (text: string) => text.split(" ") as NodeSettingName[];
 const memberList = words("servers members learners advertise");
-const oneTime = [...memberList, ...words("id join data existing cluster init tokenFile learner insecure")];
+const oneTime = [...memberList, ...words("id join data existing cluster init tokenFile learner")];
 const ofCertificate = words("key ca tls clientCerts tlsSan certLifetime");
 const ofAddress = words("listen listenClient allowedHosts transport");
-const security = [...ofCertificate, ...ofAddress, ...words("cert clusterKeyFile auditLog auditWrites")];
+const security = [...ofCertificate, ...ofAddress, ...words("cert clusterKeyFile auditLog auditWrites insecure")];
 const replaces: Partial<Record<NodeSettingName, readonly NodeSettingName[]>> = {
-  insecure: [...security, "mtu"],
   cert: ofCertificate,
   auditLog: ["auditWrites"],
   servers: [...ofAddress, "mtu"],
@@ -50,13 +49,12 @@ class Model {
   security: Values = {};
   config: string | undefined;
   overridden: readonly NodeSettingName[] = [];
-  wasInsecure = false;
 
   start({ existing, flags, config, contents }: Step) {
     const keepsFile = existing && this.config !== undefined && (config ?? this.config) === this.config;
     const file = ((keepsFile || config !== undefined) && contents) || {};
     const own = { ...(!keepsFile && file), ...flags };
-    const surviving = survivors(this.flags, existing && this.wasInsecure ? { ...own, insecure: false } : own);
+    const surviving = survivors(this.flags, own);
     const kept = pick(surviving, (name) => existing || security.includes(name));
     const isRepeated = (name: NodeSettingName) => JSON.stringify(own[name]) === JSON.stringify(this.flags[name]);
     const lost = pick(this.flags, (name) => !(name in kept || name in flags || isRepeated(name)));
@@ -66,13 +64,11 @@ class Model {
 
     const earlier = keepsFile ? this.overridden : [];
     const hidden = [...namesOf(flags), ...earlier, ...(flags.servers || flags.advertise ? memberList : [])];
-    if (!isMissing)
-      this.overridden = hidden.filter((name) => name in file && oneTime.includes(name) && name !== "insecure");
+    if (!isMissing) this.overridden = hidden.filter((name) => name in file && oneTime.includes(name));
     const values = { ...pick(file, (name) => !keepsFile || !this.overridden.includes(name)), ...inherited, ...flags };
-    this.flags = pick({ ...inherited, ...flags }, (name) => !oneTime.includes(name));
+    this.flags = pick({ ...inherited, ...flags }, (name) => !oneTime.includes(name) && name !== "insecure");
     this.security = { ...survivors(this.security, values), ...pick(values, (name) => security.includes(name)) };
     this.config = keepsFile ? this.config : config;
-    this.wasInsecure = flags.insecure === true;
     return { values, dropped, inherited: flagNames(inherited, keepsFile && !isMissing), isMissing };
   }
 }

@@ -33,7 +33,7 @@ export class BrokenWorld {
     const network = new RoutedNetwork(nodes + 1, kind); // one machine is for a node that comes later
     const recorder = isRecorded ? await Recorder.open(nodes, kind) : null;
     const keyed = isRecorded && kind === "tcp" ? keyFlags() : [];
-    const cluster = await ProcessCluster.start(nodes, ["--transport", kind, ...flags, ...keyed], {
+    const cluster = await ProcessCluster.start(nodes, ["--insecure", "--transport", kind, ...flags, ...keyed], {
       ...network.place,
       prepare: (ports) => {
         network.silence(ports);

@@ -24,8 +24,6 @@ async function withProcess(host: EmbeddedHost, flags: string, body): Promise<voi
   }
 }
 
-const uselessTls = "have no effect without a certificate";
-
 test(
   "a node outlives its stdin, stop shuts it down gracefully or by force, and a second stop finds no node",
   withEmbeddedHosts(async (host) => {
@@ -35,7 +33,6 @@ test(
       const { pid } = child;
       child.stdin.end();
       expect(host.log).toContain(`info  node 1 serving http://${host.service} (peer ${host.peer}, data `);
-      expect(host.log).not.toContain(uselessTls);
       await host.connect().put("a", "1");
       expect(JSON.parse(readFileSync(nodeFile, "utf8"))).toMatchObject({ pid, id: 1, service: host.service });
       const status = JSON.parse(await host.ok("proa node status --data data --json"));
@@ -53,8 +50,7 @@ test(
       await Promise.all(["stop --data data", "status --data data", `status -e ${host.service}`].map(exitOf)),
     ).toEqual([5, 5, 3]);
 
-    await withProcess(host, "--client-certs required", async ({ child, ended }) => {
-      expect(host.log).toContain(uselessTls);
+    await withProcess(host, "", async ({ child, ended }) => {
       expect((await host.connect().get("a")).text).toBe("1");
       child.kill("SIGSTOP");
       expect([await exitOf("stop --data data --force"), await ended, existsSync(nodeFile)]).toEqual([0, null, true]);
@@ -66,8 +62,7 @@ test(
 test(
   "a node exits with 130 on SIGINT, and with --exit-with-parent at the end of its stdin",
   withEmbeddedHosts(async (host) => {
-    await withProcess(host, "--tls required", async ({ child, ended }) => {
-      expect(host.log).toContain(uselessTls);
+    await withProcess(host, "", async ({ child, ended }) => {
       child.kill("SIGINT");
       expect(await ended).toBe(130);
     });

@@ -108,7 +108,7 @@ test(
 );
 
 test(
-  "a restart keeps TLS, the cluster key and the audit log; weakening them requires --insecure",
+  "a restart keeps TLS, the cluster key and the audit log; weakening them requires --reset-settings --insecure",
   withEmbeddedHosts(async (a, b) => {
     await a.ok(`proa cert ca && proa cert node --servers '1,${a.at};2,${b.at}' && proa cert client root`);
     writeFileSync(join(a.home, "key"), "k".repeat(64));
@@ -133,7 +133,7 @@ test(
     await admin().promote(2);
     await a.kill("SIGTERM");
 
-    await a.embed("--data ~/data --insecure", "http://");
+    await a.embed("--data ~/data --reset-settings --insecure", "http://");
     await a.kill();
     expect(await a.refusal("--data ~/data --listen 0.0.0.0")).toMatch(/^2 .*accepts any sender/);
   }),

@@ -103,7 +103,7 @@ test(
     expect(plain).not.toHaveProperty("id");
     await a.fails("proa config print --data n", 0, "would drop these settings of the last start: --heartbeat 50ms");
     await a.fails("proa config print --existing --data n --id 2", 0, "belongs to node 7");
-    expect(await print("proa config print --existing --insecure")).not.toHaveProperty(["audit.log"]);
+    expect(await print("proa config print --reset-settings --insecure")).not.toHaveProperty(["audit.log"]);
 
     await a.ok("proa config print --existing --data n > all.toml");
     await a.kill();

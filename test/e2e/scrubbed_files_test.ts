@@ -122,7 +122,7 @@ test(
     expect((await a.run("proa doctor")).stdout).toMatch(/ca.crt: corrupt → proa doctor --scrub/);
     expect([await scrub(a), textOf("pki/ca.crt")]).toEqual([[1, 0], ca]);
 
-    const edited = textOf("security.json").replace('"settings": {', '"settings": { "audit.writes": "true",');
+    const edited = textOf("security.json").replace('"settings": {', '"settings": { "audit.writes": "false",');
     const key = textOf("pki/node.key");
     writeFileSync(pathOf("security.json"), edited);
     rmSync(pathOf("pki/node.key"));

@@ -63,7 +63,7 @@ test("a restart of an etcd member is rejected for exactly the protections that i
       })),
     );
     for (const last of setups) {
-      start({ ...last.options, insecure: true });
+      start({ ...last.options, forgets: "all" });
       expect(setups.map(({ options }) => dropped(options))).toEqual(
         setups.map(({ names }) => last.names.filter((name) => !names.includes(name)).join(", ")),
       );
@@ -86,7 +86,7 @@ test("a protection does not count on another port, and a start without etcd's fl
     expect(dropped({ cert: "/n.crt", clientCerts: "optional" })).toBe("client certificates");
     start({ cert: "/n.crt" });
     expect(dropped(etcdStart([], verified))).toBe(client);
-    start({ cert: "/n.crt", insecure: true });
+    start({ cert: "/n.crt", forgets: "all" });
     expect(dropped(etcdStart([], []))).toBe("peer TLS");
     const ofRelease020 = { "etcd.protections": "peer TLS", "tls.ca": "/ca.crt" };
     writeFileSync(join(data, "security.json"), JSON.stringify({ format: 1, settings: ofRelease020 }));

@@ -264,15 +264,13 @@ function checkFirstStart(given: Configuration["atStart"], options: StartOptions)
       `--id and --servers cannot be combined with ${init ? "--init" : "a join token"}`,
       "the cluster assigns ids; set the address with --advertise",
     );
-  if (hasOwnCa && given.tls === "both")
-    throw usage("--tls both requires --cert", "a cluster with its own CA always uses TLS");
   if (!hasOwnCa && join.length > 0 && given.id === undefined)
     throw usage(
       "--join requires --token or --id",
       "get a token with proa token create, or an id with proa cluster add",
     );
-  if (!hasOwnCa && (given.learner ?? given.tlsSan ?? given.certLifetime) !== undefined)
-    throw usage("--learner, --tls-san and --cert-lifetime require --init or a join token", "see proa help node start");
+  if (!hasOwnCa && given.learner !== undefined)
+    throw usage("--learner requires --init or a join token", "see proa help node start");
 }
 
 export function startOptionsOf(
@@ -291,6 +289,8 @@ export function startOptionsOf(
     ...(etcd && { etcdMember: etcd.member, clusterId: etcd.clusterId }),
     ...(addedHosts.length > 0 && { allowedHosts: [...(values.allowedHosts ?? []), ...addedHosts] }),
     data: resolve(values.data),
+    // A start of `proa etcd` states all its settings, as one with --reset-settings does.
+    forgets: values.insecure === true && (flags.resetSettings === true || etcd !== undefined) ? "all" : undefined,
     startRecord: etcd === undefined ? record : undefined,
     hasDefaultServers: (atStart.id ?? atStart.servers) === undefined,
     joinAuthorization: context.authentication.authorization ?? undefined,

@@ -37,10 +37,10 @@ const sharedSettings: readonly SharedSetting[] = [
     consequence: "they cannot communicate",
     fix: (examination, { id, expected }) =>
       restartWith(examination, id, {
-        // Only --insecure drops a recorded key, and it drops the TLS, audit, bind and transport settings too.
+        // Only these flags drop a recorded key, and they drop the TLS, audit, bind and transport settings too.
         flags:
           expected === "none"
-            ? ["--insecure", "ITS_FLAGS_WITHOUT_THE_KEY"]
+            ? ["--reset-settings", "--insecure", "ITS_FLAGS_WITHOUT_THE_KEY"]
             : ["--cluster-key-file", "FILE_OF_THE_OTHERS"],
       }),
   },

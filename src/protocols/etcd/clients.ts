@@ -128,10 +128,10 @@ class ClientsOfSpace {
     return context;
   }
 
-  /** Without users, an audit log and a CA of the cluster, clients differ only in a certificate that may be revoked. */
+  /** If no credentials are required or audited, clients differ only in a certificate that may be revoked. */
   private get isAnonymous(): boolean {
-    const { rules, audit, trust } = this.service.access;
-    return !rules.enabled && audit === null && trust === null;
+    const { rules, audit, requiresCredentials } = this.service.access;
+    return !rules.enabled && audit === null && !requiresCredentials;
   }
 
   private pollHost(query: ChangesQuery, done: (response: Uint8Array | null) => void): void {

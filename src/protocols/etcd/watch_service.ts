@@ -74,7 +74,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
 
   message(request: Request): void {
     const { access, node, group } = this.context.service;
-    if (!access.rules.enabled && access.trust === null && node.hosts(group)) return this.handle(request);
+    if (!access.rules.enabled && !access.requiresCredentials && node.hosts(group)) return this.handle(request);
     this.sink.pause(); // the next request waits for the check of this request
     this.checkAndHandle(request).then(
       () => this.sink.resume(),

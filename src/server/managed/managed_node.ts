@@ -91,6 +91,13 @@ export class ManagedNode {
     return this.state !== null;
   }
 
+  /** Whether the node has its certificates from the cluster, or {@link beforeListening} will create them. */
+  hasOwnCa({ managed, tls, insecure }: NodeSettings, { log }: PlannedStart): boolean {
+    if (this.state !== null || managed?.init === true) return true;
+    if (log === null || tls !== null || insecure === true) return false;
+    return readCommitted(log, ({ records }) => authorityIn(records) !== null) === true;
+  }
+
   /** Runs `restore` before each later change of the certificates. */
   restoreFilesWith(restore: () => Promise<void>): void {
     if (this.state !== null) this.state.maintenance.restoreFiles = restore;
@@ -249,7 +256,7 @@ function rejectConflicts({ tls, transport, clusterKey }: NodeSettings, pki: PkiD
       "USAGE",
       "Cannot use --cert: with --init or a join token, the cluster issues the certificates",
       {
-        hint: "remove --cert and PROA_CERT; if the data directory remembers a certificate, add --insecure once",
+        hint: "remove --cert and PROA_CERT; if the data directory remembers a certificate, start once with --reset-settings --insecure",
       },
     );
   }

@@ -113,10 +113,10 @@ function remainingAccess(
   context: ServiceContext,
   revoked: StoredCertificate,
 ): Omit<NonNullable<Json<"revokedCertificate">["remaining_access"]>, "trusted_issuer"> {
-  const { rules, trust } = context.access;
+  const { rules, requiresCredentials } = context.access;
   const { records } = context.node;
   const { name } = revoked;
-  const anonymous = !rules.enabled && trust === null && !context.requiresCertificate;
+  const anonymous = !rules.enabled && !requiresCredentials && !context.requiresCertificate;
   if (name === undefined) return { password: null, certificates: [], anonymous };
   const hasEnded = endTestOf(context, records);
   const certificates = knownIn(records)

@@ -34,6 +34,7 @@ const entryPoints: Record<string, (start: Start) => Promise<Stop>> = {
     spawnNode(start, [
       ...["node", "start", "--id", "1", "--data", "data"],
       ...(start.existing ? ["--existing"] : []),
+      ...(start.insecure ? ["--reset-settings"] : []),
       ...(start.tls ? ["--cert", "cert", "--key", "key", "--ca", "ca"] : []),
     ]),
   "proa etcd": (start) => {
