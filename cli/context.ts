@@ -19,7 +19,7 @@ export interface Context {
   readonly authentication: Authentication;
   /** The flags with credentials on the command line, without variables and contexts. */
   readonly credentialFlags?: CredentialFlags;
-  /** The value of `--space`, if it selects another space than PROA_SPACE does. A context's space does not count. */
+  /** The value of `--space`. PROA_SPACE and a context's space do not count. */
   readonly explicitSpace?: string | undefined;
   /** The global options with the saved context as it is now. Throws USAGE if that context does not exist. */
   readonly resolveGlobals?: () => Globals;

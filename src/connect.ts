@@ -6,6 +6,7 @@ import process from "node:process";
 import { Client } from "./client/client.ts";
 import type { CallOptions, ConnectOptions, DeleteResult, LeaseOptions, WriteResult } from "./client/calls.ts";
 import { type EnvironmentOptions, optionsFromEnvironment } from "./client/environment.ts";
+import { isSpaceInherited } from "./client/inherited_space.ts";
 import { demoServices } from "./demo/demo_services.ts";
 import { demoDirectory, demoTlsPaths } from "./demo/paths.ts";
 import { systemPlatform } from "./runtime/platform.ts";
@@ -102,7 +103,7 @@ export function connect(options: ConnectOptions = {}): Client {
  * the connection file in PROA_CONNECTION or the saved context, a running demo, and the default ports.
  */
 export function connectFromEnv({ env = process.env, ...given }: EnvironmentOptions = {}): Client {
-  const options = optionsFromEnvironment(given, env);
+  const options = { ...optionsFromEnvironment(given, env), [isSpaceInherited]: given.space === undefined };
   const demo = options.endpoints === undefined ? demoServices(env) : null;
   if (demo === null) return connect(options);
   const cert = demo.isSecure ? demoTlsPaths(demoDirectory(env) ?? "").cert : null;

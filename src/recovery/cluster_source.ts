@@ -4,6 +4,7 @@ import { explaining, snapshotChunks } from "../client/backup_download.ts";
 import { ProaError } from "../lib/errors.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import type { SnapshotSource, OnChunk } from "./backup.ts";
+import { pathInSpaces } from "../api/space_path.ts";
 import { requestOf } from "../api/build_request.ts";
 
 const operationName = "save a snapshot";
@@ -26,15 +27,24 @@ export function clusterSource(
     const { clock } = http.platform;
     // Compatibility (0.2.0): its nodes reject the parameter. They have no recipients.
     const query = { consistency, encryption: recipients.length > 0 ? "none" : null } as const;
-    await http.read({
-      ...requestOf("GET /v1/snapshot", { query }),
-      operationName,
-      take: explaining(
-        () => client(defaultSpace),
-        async (body, from) => {
-          for await (const bytes of snapshotChunks(body, { from, clock, idleTimeoutMs })) await onChunk(bytes);
-        },
-      ),
+    const request = requestOf("GET /v1/snapshot", { query });
+    const read = (path: string): Promise<unknown> =>
+      http.read({
+        ...request,
+        path,
+        operationName,
+        take: explaining(
+          () => client(defaultSpace),
+          async (body, from) => {
+            for await (const bytes of snapshotChunks(body, { from, clock, idleTimeoutMs })) await onChunk(bytes);
+          },
+        ),
+      });
+    await read(pathInSpaces(request.path).replace("{space}", space)).catch((error: unknown) => {
+      // A replica of proa/raft has no spaces.
+      const isRejected = error instanceof ProaError && error.code === "INVALID_REQUEST" && error.reason === undefined;
+      if (!isRejected || space !== defaultSpace) throw error;
+      return read(request.path);
     });
     return null;
   };

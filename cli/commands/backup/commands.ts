@@ -24,7 +24,7 @@ const save = command({
   inSpace: true,
   summary: "Save a backup of the whole cluster to a file",
   description:
-    "The file holds all spaces, users and settings, with every write that was acknowledged before the call. With --space it holds that space only. " +
+    "The file holds all spaces, users and settings, with every write that was acknowledged before the call. With --space it holds that space only; PROA_SPACE and the space of a context have no effect. " +
     "A space that is unavailable is named, the others are saved, and the command exits with 3. " +
     "FILE is replaced only after all data has arrived, matches its digest and is on disk. " +
     "A pipe or a device is written to directly: check the exit status before you trust the output. " +

@@ -31,15 +31,15 @@ export async function saveSnapshot(
   context: Context,
 ): Promise<void> {
   const data = flags.config === undefined ? flags.data : (await nodeDirectoryOf(flags, context.env)).data;
-  const { space } = context.globals;
+  // PROA_SPACE and a context select the space for keys. They must not shrink a backup.
+  const space = context.explicitSpace ?? null;
   if (isS3Address(file)) {
     const hint = "schedule backups to S3 with the setting backup_to, or pipe proa backup save - to an S3 client";
     throw new ProaError("LOCAL_RESOURCE", "Cannot save a backup to an S3 address: this command writes local files", {
       hint,
     });
   }
-  if (all && context.explicitSpace !== undefined)
-    throw usageError("backup save", "--all and --space are mutually exclusive");
+  if (all && space !== null) throw usageError("backup save", "--all and --space are mutually exclusive");
   if (data !== undefined && consistency === "stale") {
     throw new ProaError(
       "USAGE",
@@ -51,12 +51,11 @@ export async function saveSnapshot(
   }
   if (!namesStdout(file)) await requireMounted(file);
   const recipients = flags.recipient === undefined ? null : await parseRecipients(flags.recipient.join());
-  const only = all ? null : space;
   const scratch = scratchDirectory(...(namesStdout(file) ? [] : [dirname(file)]));
   const found =
     data === undefined
       ? clusterSource(consistency, clusterAccessOf(context))
-      : sourceIn(data, { only, scratch }, context);
+      : sourceIn(data, { only: space, scratch }, context);
   const source = recipients === null ? found : { ...found, recipients: () => recipients };
   const { saved, missing } = await (all ? saveAll : saveOne)(file, source, context).finally(() => found.close?.());
   const { length } = source.recipients();
@@ -108,12 +107,14 @@ async function saveOne(
   file: string,
   source: SnapshotSource,
 
-  { output, globals: { space }, deadline }: Context,
+  { output, explicitSpace, deadline }: Context,
 ): Promise<SavedBackup> {
   const stream = await OutputStream.open(file, deadline);
-  const backup = await saveToFile(file, source, { space, stream, note: (text) => output.note(text) }).finally(() =>
-    stream?.close(),
-  );
+  const backup = await saveToFile(file, source, {
+    space: explicitSpace ?? null,
+    stream,
+    note: (text) => output.note(text),
+  }).finally(() => stream?.close());
   const {
     saved,
     missing,
@@ -131,8 +132,6 @@ async function saveOne(
     ),
   ].join("\n");
   noteTotal(saved, output);
-  if (space !== null)
-    output.note(`only the space ${space} is saved; with no space selected, the file holds the whole cluster`);
   const spaces = saved.map((entry) => ({ space: entry.space, ...fieldsOf(entry) }));
   if (isStdout) output.note(text);
   else output.confirmation({ file, ...fieldsOf(main), spaces, missing, user_count: users, previous }, text);

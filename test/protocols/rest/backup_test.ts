@@ -46,7 +46,7 @@ test("GET /v1/snapshot includes spaces hosted on any node, and lists spaces with
 
     expect((await download("/v1/spaces/default/snapshot")).contents).toEqual([{}, null]);
     const timeout = { "x-proa-timeout-ms": "2000" };
-    expect((await download("/v1/snapshot?consistency=stale", timeout)).contents).toEqual([{}, "far,near"]);
+    expect((await download("/v1/snapshot?consistency=stale", timeout)).contents).toEqual(contents);
 
     await cluster.isolate(3);
     await world.sleep(5000); // nodes 1 and 2 elect leaders where they can

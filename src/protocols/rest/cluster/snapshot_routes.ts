@@ -20,24 +20,22 @@ export const snapshotHandlers = routeHandlers({ "GET /v1/snapshot": (exchange, {
 async function send(exchange: Exchange, query: Query<"GET /v1/snapshot">): Promise<ServerResponse> {
   const { context, request, target } = exchange;
   const { consistency = "linearizable", encryption } = query;
-  // Every released `proa snapshot save` fetches `default` with exactly this combination and expects nothing else.
-  const isFromCli = query.consistency !== undefined && request.headers.has("x-proa-timeout-ms");
   const namesSpace = parseTarget(request.url).path !== target.path;
-  const snapshot = await (isFromCli || namesSpace ? openSnapshot : openBackup)(exchange, consistency);
+  const snapshot = await (namesSpace ? openSnapshot : openBackup)(exchange, consistency);
   const recipients = encryption === "none" ? [] : recipientsIn(context.node.records);
-  if (isFromCli && recipients.length > 0) {
+  // `proa backup save` sends this combination. It verifies the plain data, and learns from this error that it must encrypt.
+  if (recipients.length > 0 && query.consistency !== undefined && request.headers.has("x-proa-timeout-ms")) {
     snapshot.close();
     throw new ProaError(
       "INVALID_REQUEST",
       "Cannot save a snapshot: this cluster encrypts its backups, and this client cannot",
       {
         reason: "backups_encrypted",
-        hint: "use a newer proa, or GET /v1/snapshot without parameters",
+        hint: "omit the parameter consistency, or the header X-Proa-Timeout-Ms",
       },
     );
   }
-  const omitted = namesSpace ? [] : context.node.spaces.list.map(({ name }) => name);
-  const missing = "missing" in snapshot ? snapshot.missing.map(({ space }) => space) : omitted;
+  const missing = "missing" in snapshot ? snapshot.missing.map(({ space }) => space) : [];
   const appendsDigest = request.headers.get(appendDigestHeader) === "sha256";
   const headers = {
     ...viewHeaders(context),

@@ -65,12 +65,12 @@ export const adminRouteCalls = {
     const { ledger } = session.cluster;
     const claim = backupClaim(draw);
     if (draw.chance(0.3)) return saveBackup(draw);
-    const isSingle = draw.chance(0.1);
+    const hasQuery = draw.chance(0.1);
     const call = plainRoute(draw, "GET /v1/snapshot", {
-      query: isSingle ? { consistency: "linearizable", encryption: "none" } : {},
+      query: hasQuery ? { consistency: "linearizable", encryption: "none" } : {},
     });
     return mapResponse(call, ({ bytes }: { readonly bytes: Uint8Array }) =>
-      checkBackup(ledger, bytes, { ...claim, ...(isSingle && { space: session.space }), missing: null }),
+      checkBackup(ledger, bytes, { ...claim, missing: null }),
     );
   },
   "POST /v1/compact"(draw) {
