@@ -29,11 +29,14 @@ export const level = z.strictObject({ level: z.int().positive() });
 export const settingsChange = z.strictObject(settingFields("request")) as z.ZodType<SettingsChange>;
 export const demoCommand = z.strictObject({ command: text.max(200).describe("the arguments after proa demo") });
 
-export const spaceChange = z.strictObject({
+const spaceSettings = z.strictObject({
   voters: ids.min(1).max(64).nullable().optional(),
   quota_bytes: number.optional().describe("0: no limit"),
 });
-export const newSpace = spaceChange.extend({ name: text });
+export const spaceChange = spaceSettings.extend({
+  wait: z.boolean().optional().describe("false: responds once the move to the new voters has begun"),
+});
+export const newSpace = spaceSettings.extend({ name: text });
 
 const names = z.array(text).max(100).optional();
 const password = text.nullable();

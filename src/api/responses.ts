@@ -342,7 +342,7 @@ export const space = z.object({
   bytes: number.nullable().describe("the size of its keys and values"),
 });
 export const spaceChangeResult = space.extend({
-  moving: z.literal(true).optional().describe("the space did not commit its new voters within the timeout of a PATCH"),
+  moving: z.literal(true).optional().describe("the request has set voters, and has not waited for the move"),
 });
 export const spaces = z.object({ spaces: z.array(space) });
 export const spaceRemoveResult = z.object({

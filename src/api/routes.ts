@@ -155,7 +155,7 @@ export const apiRoutes = {
     example: '{"quota_bytes":2147483648} or {"voters":[1,2,3]}; {"voters":null} for those of the cluster',
     body: "spaceChange",
     response: "spaceChangeResult",
-    errors: [404, 413, 503],
+    errors: [404, 413, 503, 504],
   },
   "DELETE /v1/spaces/{space}": {
     summary: "Remove a space and all of its data",

@@ -52,7 +52,8 @@ test(
     expect((await ends).map(({ status }) => status)).toEqual(["rejected", "rejected"]);
     await a.connect().put("k", "v");
 
-    expect(await a.ok("proa space set team --voters all --timeout 5s")).toContain(" → 1,2,3 ");
+    await a.fails("proa space set team --voters all --timeout 5s", 4, "has not moved");
+    expect(await a.ok("proa space set team --voters all --no-wait")).toContain(" → 1,2,3 ");
     expect(await a.ok("proa space show team")).toMatch(/^voters +[\d,]+ → 1,2,3, as the cluster$/m);
     expect(await a.ok("proa space ls --timeout 5s")).toMatch(/^team\s.* → 1,2,3\s/m);
     await c.embed(flags);

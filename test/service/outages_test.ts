@@ -4,6 +4,7 @@ import { moveToNewAddress } from "../../src/sim/whole/faults.ts";
 import { transferLeader } from "../../src/sim/faults/leadership_faults.ts";
 import { linksBetween } from "../../src/sim/world/links.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
 import { pause } from "../../src/lib/sleep.ts";
 import { asProaError } from "../../src/lib/errors.ts";
 
@@ -188,7 +189,11 @@ test("a space is not moved to its leader and a node that has just crashed", () =
     const leader = (await admin.space("s")).leader ?? 0;
     const dead = world.hosts.find((host) => host.id !== leader && host !== world.leader);
     world.kill(dead, () => world.failPermanently(dead));
-    expect((await admin.changeSpace("s", { voters: [leader, dead.id] }, { timeoutMs: 5000 })).moving).toBe(true);
+    const move = admin.changeSpace("s", { voters: [leader, dead.id] }, { timeoutMs: 5000 });
+    expect(await rejection(move)).toMatchObject({
+      code: "OUTCOME_UNKNOWN",
+      message: expect.stringContaining("has not moved"),
+    });
     expect((await library.put("a", "2")).ok).toBe(true);
   }));
 

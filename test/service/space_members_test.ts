@@ -34,7 +34,7 @@ test("a node with the only replica of a space cannot be removed, even if the lea
     await admin.createSpace({ name: otherSpace, voters: [from.id] });
     await library.put("k", "1");
     world.network.cuts.add(linksBetween([absent.id], world.ids));
-    expect(await admin.changeSpace(otherSpace, { voters: [absent.id] })).toMatchObject({ moving: true });
+    expect(await admin.changeSpace(otherSpace, { voters: [absent.id], wait: false })).toMatchObject({ moving: true });
     const { code, message } = await session.http(leader, remove).then(() => ({ code: "", message: "" }), asProaError);
     expect(code).toBe("MEMBERSHIP_REFUSED");
     expect(message).toContain(`the space ${otherSpace}`);

@@ -50,7 +50,7 @@ test("a removal names the current voter of a space that has not finished its mov
     await client.admin.changeSpace("z", { voters: [other.id] });
     partition(scene, [other.id]);
     const move = await send(leader.url, "PATCH /v1/spaces/z", { body: { voters: [follower.id] } });
-    expect(move.answer.moving).toBe(true);
+    expect(move.status).toBe(504);
     expect((await send(leader.url, "DELETE /v1/spaces/z")).answer.unconfirmed).toEqual([other.id]);
   }));
 

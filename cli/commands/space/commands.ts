@@ -56,11 +56,13 @@ const set = command({
   path: ["space", "set"],
   completes: { name: "spaces" },
   summary: "Change the quota or the voters of a space",
-  description: "Omitted settings are unchanged. To change history retention, use proa cluster set --space NAME.",
+  description:
+    "Omitted settings are unchanged. Exits with 4 if the space has not moved within --timeout; the move then continues. To change history retention, use proa cluster set --space NAME.",
   args: { name },
   options: {
     voters: option("nodes", memberListOr("all"), "the new voters, or all to follow the cluster's voters"),
     quota: option("size", sizeOr("none"), "the size limit for keys and values, or none"),
+    noWait: flag("exit once the move has begun; the space needs its old voters until the move ends"),
   },
   examples: [
     { command: "proa space set team-a --quota 2GiB", description: "let a full space accept puts again" },

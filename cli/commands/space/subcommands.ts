@@ -7,7 +7,7 @@ import { proa, ProaError } from "../../../src/lib/errors.ts";
 import type { Admin } from "../../../src/client/admin.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
-import { noteCommand } from "../../client/suggested_commands.ts";
+import { unfinishedMoveError } from "../../../src/api/unfinished_move.ts";
 import { clusterAccessOf } from "../../client/client.ts";
 import { warn } from "../../output/output.ts";
 import { majorityAmong } from "../../../src/api/space_majority.ts";
@@ -15,8 +15,6 @@ import { nodesWith } from "../../../src/lib/phrases.ts";
 import { adminOf } from "../../client/admin.ts";
 import type { RequestOf } from "../index.ts";
 import { sizeText } from "../../../src/lib/size.ts";
-
-type SpaceOptions = RequestOf<"space set">;
 
 type Space = Json<"space">;
 
@@ -26,21 +24,15 @@ export async function create(options: RequestOf<"space create">, context: Contex
   context.output.confirmation(space, `ok space ${name} voters=${votersText(space)}`);
 }
 
-export async function set(options: SpaceOptions, context: Context): Promise<void> {
-  const { name } = options;
+export async function set(options: RequestOf<"space set">, context: Context): Promise<void> {
+  const { name, noWait } = options;
   const body = bodyOf(options);
   if (Object.keys(body).length === 0) throw usageError("space set", "neither --quota nor --voters is given");
   const admin = adminOf(context);
-  const change = admin.changeSpace(name, body);
-  // A space that is still moving has used up the timeout, so the target is read meanwhile. Its failure fails no change.
-  const target = body.voters === null ? admin.space(defaultSpace).catch(() => undefined) : undefined;
-  const space = await change;
-  const clusterVoters = space.moving === true ? (await target)?.voters : undefined;
-  if (space.moving === true)
-    noteCommand(
-      [`the space ${name} is still moving: keep its old voters running, and see `, proa`space show ${name}`],
-      context,
-    );
+  const space = await admin.changeSpace(name, { ...body, ...(noWait && { wait: false }) });
+  // An older node reports an unfinished move only in this field.
+  if (space.moving === true && !noWait) throw unfinishedMoveError(name);
+  const clusterVoters = space.moving === true ? await followedVoters(space, admin) : undefined;
   const voters = votersText(space, clusterVoters);
   context.output.confirmation(space, `ok space ${name} voters=${voters} quota=${quotaText(space)}`);
 }
@@ -130,7 +122,7 @@ function lostWritesWarning(finding: string, name: string): string {
   );
 }
 
-function bodyOf({ voters, quota }: SpaceOptions): Parameters<Admin["changeSpace"]>[1] {
+function bodyOf({ voters, quota }: RequestOf<"space create">): Omit<Parameters<Admin["changeSpace"]>[1], "wait"> {
   return {
     ...(voters !== undefined && { voters: voters === "all" ? null : voters }),
     ...(quota !== undefined && { quota_bytes: quota === "none" ? 0 : quota }),

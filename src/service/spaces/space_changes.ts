@@ -49,8 +49,12 @@ export async function createSpace(call: Call, name: string, options: SpaceOption
   return decodeStart(createdSpace, result.body ?? new Uint8Array(4)).id;
 }
 
-/** Waits until the space has committed its new voters. Returns false if it is still moving at the deadline. */
-export async function changeSpace(call: Call, name: string, options: SpaceOptions): Promise<boolean> {
+/** Waits until the space has committed its new voters. Returns false if it is still moving at the deadline, or without `wait`. */
+export async function changeSpace(
+  call: Call,
+  name: string,
+  { wait = true, ...options }: SpaceOptions & { readonly wait?: boolean | undefined },
+): Promise<boolean> {
   const { id } = await newestSpace(call, name, "change");
   const reject = (reason: string, hint?: Hint): ProaError => invalidRequest(`change the space ${name}`, reason, hint);
   const { quotaBytes } = options;
@@ -62,7 +66,7 @@ export async function changeSpace(call: Call, name: string, options: SpaceOption
     ...(voters !== undefined && { voters }),
     ...(quotaBytes !== undefined && { quotaBytes }),
   });
-  return voters === undefined || (await awaitSpaceVoters(call, (space) => space.id === id)).length === 0;
+  return voters === undefined || (wait && (await awaitSpaceVoters(call, (space) => space.id === id)).length === 0);
 }
 
 /** Removes the space and all of its data. Returns the nodes that may keep serving it, because they lack the removal. */

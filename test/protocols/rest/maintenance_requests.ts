@@ -16,7 +16,9 @@ export async function askMaintenance(api: DescribedApi, { cluster, leader, follo
   await askUntil(api, url, "GET /v1/members?spaces=led", '"spaces":[{');
   await cluster.isolate(follower.id);
   const move = { ...json({ voters: [follower.id] }), headers: { "x-proa-timeout-ms": "1000" } };
-  expect(await (await api.ask(url, "PATCH /v1/spaces/solo", move)).json()).toMatchObject({ moving: true });
+  expect((await api.ask(url, "PATCH /v1/spaces/solo", move)).status).toBe(504);
+  const begun = json({ voters: [follower.id], wait: false });
+  expect(await (await api.ask(url, "PATCH /v1/spaces/solo", begun)).json()).toMatchObject({ moving: true });
 }
 
 export async function askFileTasks(

@@ -3,6 +3,7 @@ import { routeHandlers } from "../request/handlers.ts";
 import { catchUp, afterChange } from "../../../service/call.ts";
 import { createSpace, changeSpace, removeSpace, noSuchSpace } from "../../../service/spaces/space_changes.ts";
 import { apiRoutes } from "../../../api/routes.ts";
+import { unfinishedMoveError } from "../../../api/unfinished_move.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
 import { type Space, defaultSpace } from "../../../wire/mod.ts";
 import { groupZero } from "../../../service/group.ts";
@@ -25,11 +26,12 @@ export const spaceHandlers = routeHandlers({
     await catchUp(exchange);
     return describeSpace(exchange, name);
   },
-  async "PATCH /v1/spaces/{space}"(exchange, { name, body: { voters, quota_bytes: quotaBytes } }) {
+  async "PATCH /v1/spaces/{space}"(exchange, { name, body: { voters, quota_bytes: quotaBytes, wait = true } }) {
     const hint = `send ${apiRoutes["PATCH /v1/spaces/{space}"].example}`;
     if (voters === undefined && quotaBytes === undefined)
       throw invalidRequest(`change the space ${name}`, "the body has no field to change", hint);
-    const isDone = await changeSpace(exchange, name, { voters, quotaBytes });
+    const isDone = await changeSpace(exchange, name, { voters, quotaBytes, wait });
+    if (!isDone && wait) throw unfinishedMoveError(name);
     const space = await afterChange(describeSpace(exchange, name));
     if (!isDone) return { ...space, moving: true };
     if (voters === undefined) return space;
