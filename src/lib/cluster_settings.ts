@@ -2,7 +2,7 @@
  * The table of cluster settings, and the conversions between their stored values and what users type and see. The codec,
  * the snapshots, the schemas, the checks and `proa cluster set` derive from this table.
  */
-import { ambiguityOf, durationMs, durationText, type Warn } from "./duration.ts";
+import { ambiguityOf, durationMs, durationText } from "./duration.ts";
 import { invalidRequest, invalidRequestTo } from "./errors.ts";
 import { sizeBytes, sizeText } from "./size.ts";
 import { isRecord } from "./json.ts";
@@ -26,8 +26,6 @@ export interface ClusterSetting {
   readonly level?: number;
   /** The data that a lower value discards. */
   readonly retains?: "history" | "backups";
-  /** Compatibility (0.3.0): an ambiguous unit gets a warning instead of an error. */
-  readonly warnsOfAmbiguity?: true;
   readonly description: string;
 }
 
@@ -89,7 +87,6 @@ export const clusterSettings = {
     default: 3_600_000,
     min: 1000,
     max: Infinity,
-    warnsOfAmbiguity: true,
     description: "the time between scheduled backups",
   },
   backup_keep: {
@@ -192,7 +189,7 @@ export function levelOfSettings(values: SettingValues): number {
 }
 
 /** The stored value for a text or a JSON value; null if it has the wrong form. Bounds are not checked. */
-export function readSetting(given: unknown, row: ClusterSetting, warn: Warn): number | string | null {
+export function readSetting(given: unknown, row: ClusterSetting): number | string | null {
   const text = typeof given === "string" ? given.trim() : null;
   if (row.type === "text") return text;
   if (row.type === "keys") return text === null ? null : publicKeysIn(text).join();
@@ -202,7 +199,7 @@ export function readSetting(given: unknown, row: ClusterSetting, warn: Warn): nu
     return row.type === "size" || /^\d+([KMG]iB)?$/.test(text) ? sizeBytes(text) : null;
   }
   if (hasNone(row) && /^(none|off|0)$/i.test(text ?? String(given))) return 0;
-  const ms = text === null ? null : durationMs(text, row.warnsOfAmbiguity && warn);
+  const ms = text === null ? null : durationMs(text);
   return ms === null ? null : Math.ceil(Math.round(ms) / (row.type === "seconds" ? 1000 : 1));
 }
 
@@ -241,13 +238,13 @@ export function settingProblem(
 }
 
 /** The stored values for the body of `PATCH /v1/settings`. Throws INVALID_REQUEST. */
-export function parseSettings(body: unknown, warn: Warn): SettingValues {
+export function parseSettings(body: unknown): SettingValues {
   const invalid = invalidRequestTo("change settings", `the settings are ${[...settingRows.keys()].join(", ")}`);
   if (!isRecord(body)) throw invalid("the body is not a JSON object");
   const unknown = Object.keys(body).find((name) => !settingRows.has(name));
   if (unknown !== undefined) throw invalid(`there is no setting ${quotedValue(unknown)}`);
   return mapSettings(body, (given, row, name) => {
-    const value = readSetting(given, row, warn);
+    const value = readSetting(given, row);
     const problem = settingProblem(value, row, given);
     if (problem !== null) throw invalidRequest(`set ${name}`, problem, `${name}: ${row.description}`);
     return value;

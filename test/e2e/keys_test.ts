@@ -266,13 +266,13 @@ test("a mistyped time, duration or setting is rejected with the correction", () 
     }
   }));
 
-test("cluster set warns of a setting that has two values, and uses the last", () =>
+test("cluster set rejects a setting that has two values, and changes nothing", () =>
   onNode(async ({ proa }) => {
     const output = await proa("proa cluster set history_bytes=64MiB request_answers=5000 history_bytes=32MiB");
-    expect(output).toStartWith("proa: warning: history_bytes was given more than once; only the last value is used\n");
-    expect(output).toContain("history_bytes=33554432");
-    expect(await proa("proa cluster set history_bytes=32MiB history_bytes=32MiB")).not.toContain("warning");
-    expect(await proa("proa cluster set backup_recipients=a backup_recipients=b")).toContain("separate keys by commas");
+    expect(output).toMatch(/Cannot set history_bytes: it is given with several values.*exit 2$/s);
+    expect(await proa("proa cluster set")).not.toContain("request_answers=5000");
+    expect(await proa("proa cluster set history_bytes=32MiB history_bytes=32MiB")).toContain("history_bytes=33554432");
+    expect(await proa("proa cluster set backup_recipients=a backup_recipients=b")).toContain("keys by commas");
   }));
 
 test("a revert keeps later changes and lists the keys that it could not restore", () =>

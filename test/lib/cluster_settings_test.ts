@@ -7,8 +7,6 @@ import { connect } from "../../src/connect.ts";
 import { parseSettings, settingDefaults, settingRows, settingsJson } from "../../src/lib/cluster_settings.ts";
 import { featureLevels, supportedLevel } from "../../src/wire/mod.ts";
 
-const ignore = (): void => undefined;
-
 test("the numbers of settings ascend, and only the first four need no feature level", () => {
   const rows = [...settingRows.values()].filter(({ id }) => id !== undefined);
   expect(rows.map(({ id }) => id)).toEqual(rows.map((_, at) => at + 1));
@@ -20,7 +18,7 @@ test("the numbers of settings ascend, and only the first four need no feature le
 });
 
 test("every default is valid, and survives JSON", () => {
-  expect(parseSettings(settingsJson(settingDefaults), ignore)).toEqual(settingDefaults);
+  expect(parseSettings(settingsJson(settingDefaults))).toEqual(settingDefaults);
 });
 
 test("zero is spelled none only where that is valid", () => {
@@ -28,14 +26,13 @@ test("zero is spelled none only where that is valid", () => {
 });
 
 test("a value is checked by the type and the bounds of its row", () => {
-  const warnings: string[] = [];
-  const body = { history_bytes: "512MB", history_age: "1500ms", backup_interval: "1M", request_answers: "1KiB" };
-  expect(parseSettings(body, (warning) => warnings.push(warning))).toEqual({
+  const body = { history_bytes: "512MB", history_age: "1500ms", backup_interval: "1m", request_answers: "1KiB" };
+  expect(parseSettings(body)).toEqual({
     ...{ history_bytes: 512e6, history_age: 2 },
     ...{ backup_interval: 60_000, request_answers: 1024 },
   });
-  expect(warnings.map((warning) => warning.includes("minutes"))).toEqual([true]);
   for (const [wrong, reason] of [
+    [{ backup_interval: "1M" }, "the unit M is ambiguous"],
     [{ history_age: "1M" }, "the unit M is ambiguous"],
     [{ history_age: "3651d" }, '"3651d" is not a duration of up to 3650d, or none'],
     [{ backup_interval: "none" }, '"none" is not a duration of at least 1s'],
@@ -44,7 +41,7 @@ test("a value is checked by the type and the bounds of its row", () => {
     [{ backup_to: 7 }, "it is not a text"],
     [{ toString: 1 }, "there is no setting"],
   ] as const)
-    expect(() => parseSettings(wrong, ignore)).toThrow(reason);
+    expect(() => parseSettings(wrong)).toThrow(reason);
 });
 
 test("the library sends settings in the spellings that version 0.3.0 reads", async () => {

@@ -17,7 +17,7 @@ import { adminOf } from "../../client/admin.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
-import { stdoutIsTerminal, warn } from "../../output/output.ts";
+import { stdoutIsTerminal } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
 import { noteInactiveSettings } from "./status.ts";
 import { withoutCredentials } from "../../../src/lib/secrets.ts";
@@ -33,9 +33,10 @@ export async function set(
   const admin = adminOf(context);
   const pairs = assignments.map(parseAssignment);
   const given = Object.fromEntries(pairs);
-  for (const [name] of pairs.filter(([each, value]) => given[each] !== value)) {
-    const advice = settingRows.get(name)?.type === "keys" ? "; to use several, separate keys by commas" : "";
-    warn(`${name} was given more than once; only the last value is used${advice}`);
+  const [repeated] = pairs.find(([name, value]) => given[name] !== value) ?? [];
+  if (repeated !== undefined) {
+    const hint = settingRows.get(repeated)?.type === "keys" ? "separate the keys by commas" : "give each setting once";
+    throw new ProaError("USAGE", `Cannot set ${repeated}: it is given with several values`, { hint });
   }
   const changes = { ...given, ...settingsJson(given) };
   const isChange = assignments.length > 0;
@@ -44,7 +45,7 @@ export async function set(
       const question = retentionQuestion(await admin.settings().catch(failAs("change settings")), changes);
       if (question === null) return null;
       // These are the node's checks, so that no question precedes a rejection.
-      await (await import("../../../src/service/backup/settings.ts")).checkBackupSettings(parseSettings(changes, warn));
+      await (await import("../../../src/service/backup/settings.ts")).checkBackupSettings(parseSettings(changes));
       return question;
     });
   const settings = isChange ? await admin.changeSettings(changes) : await admin.settings();
@@ -83,7 +84,7 @@ function parseAssignment(text: string): readonly [string, number | string] {
   const unknown = `there is no setting ${JSON.stringify(withoutCredentials(text).split("=")[0])}`;
   const intended = nearest(name.toLowerCase().replaceAll("-", "_"), [...settingRows.keys()]);
   if (row === undefined && intended !== null) throw invalid(unknown, proa`cluster set ${`${intended}=${typed}`}`);
-  const value = row === undefined ? sizeBytes(typed) : readSetting(typed, row, warn);
+  const value = row === undefined ? sizeBytes(typed) : readSetting(typed, row);
   if (value !== null && /^[a-z_]+$/.test(name)) return [name, value];
   throw invalid((row && settingProblem(null, row, typed)) ?? unknown);
 }
@@ -91,7 +92,7 @@ function parseAssignment(text: string): readonly [string, number | string] {
 /** The question to ask before `changes` are applied; null if they lower no retention. */
 export function retentionQuestion(current: JsonSettings, changes: JsonSettings): string | null {
   const lowered = mapSettings(changes, (value, row, name) => {
-    const [from, to] = [current[name] ?? "none", value].map((each) => readSetting(each, row, warn) ?? 0);
+    const [from, to] = [current[name] ?? "none", value].map((each) => readSetting(each, row) ?? 0);
     if (row.retains === undefined || Number(to) >= Number(from)) return undefined;
     return { data: row.retains, step: `${name} from ${textOf(current[name], row)} to ${textOf(value, row)}` };
   });

@@ -4,7 +4,7 @@ import { changeSettings, readSettings } from "../../../service/cluster/settings.
 import { changeSpareSetting, readSpareSetting } from "../../../service/cluster/spare_setting.ts";
 import { spaceSettings } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
-import { jsonResponse, warnAbout } from "../request/responses.ts";
+import { jsonResponse } from "../request/responses.ts";
 import { afterChange } from "../../../service/call.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
@@ -19,7 +19,7 @@ async function getSettings(exchange: Exchange): Promise<ServerResponse> {
 
 /** Responds with all settings after the change. */
 async function patchSettings(exchange: Exchange, { body }: { readonly body: unknown }): Promise<ServerResponse> {
-  const { replace_voter_after: replaceAfter, ...values } = parseSettings(body, warnAbout(exchange));
+  const { replace_voter_after: replaceAfter, ...values } = parseSettings(body);
   const settings = spaceSettings(values);
   const backup = mapSettings(values, (value, _, name) => (name in settings ? undefined : value));
   await checkBackupSettings(backup);
