@@ -99,7 +99,5 @@ test.skipIf(process.platform !== "linux")(
     const unit = await a.ok("proa node install --print");
     expect(unit).toContain(` node start --existing --data ${data}\n`);
     expect(unit).toContain(`\nBindPaths=${data} -${a.home}/logs -${a.home}/backups\n`);
-    await a.ok("proa node stop && proa node start --existing --insecure --detach");
-    await a.fails("proa node install --print", 2, "last started with --insecure");
   }),
 );

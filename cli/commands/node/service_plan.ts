@@ -75,11 +75,6 @@ async function nextStartOf(data: string): Promise<NextStart> {
     throw refuse("it belongs to proa etcd", "keep etcd's unit, and let it run proa etcd with the same flags");
   if (record === null)
     throw refuse("the node's settings are not recorded", `start the node once with all its flags: ${restart}`);
-  if (record.insecure === true)
-    throw refuse(
-      "it was last started with --insecure",
-      "if the node needs that flag, move it into a --config file as insecure = true; then restart the node with --existing",
-    );
   const { sources } = await combineStarts({ typed: { existing: true }, env: {}, file: null }, data, record);
   const inHome = (["cert", "key", "ca", "clusterKeyFile", "auditLog"] as const).find(
     (name) => sources.typed[name] === undefined && sources.file?.inHome?.has(name) === true,
