@@ -1,5 +1,5 @@
 /** `proa backup`: saves, verifies and restores backups. */
-import { command, flag, option, optional, optionOr, overridable, required } from "../../parser/command.ts";
+import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
 import { nodeSettingFlags } from "../../config/setting_flags.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { choice, integer, text, list } from "../../parser/values.ts";
@@ -20,7 +20,8 @@ const backupFile = required(
 
 const save = command({
   path: ["backup", "save"],
-  asksPassword: ({ data, config }) => (data ?? config) === undefined,
+  connects: ({ data, config }) => (data ?? config) === undefined,
+  readsConnection: ["clusterId"],
   inSpace: true,
   summary: "Save a backup of the whole cluster to a file",
   description:
@@ -40,9 +41,7 @@ const save = command({
       "linearizable: includes every acknowledged write; stale: the local state of the first node that responds",
     ),
     data: option("directory", pathText, "read the data directory of a stopped node instead of contacting the cluster"),
-    config: overridable(
-      option("file", text, "like --data, with the directory from the file that the node is started with"),
-    ),
+    config: option("file", text, "like --data, with the directory from the file that the node is started with"),
     all: flag("save each space to its own file in the directory FILE"),
     recipient: option(
       "keys",
@@ -137,11 +136,9 @@ const restore = command({
     skipHashCheck: flag(
       "accept an etcd database without a valid checksum, such as member/snap/db; backups of proa are always verified",
     ),
-    config: overridable(
-      option("file", text, "a file with the settings of the node, see proa help config", {
-        defaultText: "$PROA_CONFIG",
-      }),
-    ),
+    config: option("file", text, "a file with the settings of the node, see proa help config", {
+      defaultText: "$PROA_CONFIG",
+    }),
   },
   examples: [
     {

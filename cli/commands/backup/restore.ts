@@ -1,18 +1,17 @@
 /** `proa backup restore`: creates the data directory of one node of a new cluster from a backup. */
 import { resolve } from "node:path";
-import { connectionFlags } from "../../client/connection_options.ts";
 import { configFileOf, configFlagOf } from "../../config/config_file.ts";
 import type { NodeValues } from "../../../src/server/node_settings.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { resolveNode, sourcedSettings } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
-import { err, stdoutIsTerminal, warn } from "../../output/output.ts";
+import { err, stdoutIsTerminal } from "../../output/output.ts";
 import { carriedOverFields, noteCarriedOver } from "./carried_over.ts";
 import { backupAccessOf } from "./scheduled.ts";
 import { withEtcdutlFlags } from "../etcd/restore_flags.ts";
 import type { RequestOf } from "../index.ts";
 import type { Store } from "../../../src/store/mod.ts";
-import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
 import { newMembership, type Membership } from "../../../src/raft/mod.ts";
 import { authorityIn } from "../../../src/service/join/join_records.ts";
@@ -32,7 +31,6 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
   const values = resolveNode(sources);
   const { id } = values;
   const directory = resolve(values.data);
-  warnOfConnectionFlags(context);
   const request = {
     ...flags,
     ...backupAccessOf(context, flags.identity),
@@ -100,19 +98,10 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
       output.note(`the backup has revision ${revision - revisionBump}; revision ${revision} includes --bump-revision`);
     for (const note of notes) output.note(note);
     noteCarriedOver(store, clusterId, output);
-    if (!isReplica) notePlainHttp(store, { ...values, isEtcdMember }, output);
   };
   // A reader needs the next step first, but scripts may take it from the last line.
   const reports = [reportNextStep, reportResult, reportCaveats];
   for (const report of stdoutIsTerminal() ? reports : reports.toReversed()) report();
-}
-
-/** A user may expect the restore to go into the cluster that these flags name. */
-function warnOfConnectionFlags(context: Context): void {
-  for (const [name] of unlessFailed(() => connectionFlags(context)) ?? []) {
-    if (name === "--endpoints" || name === "--context")
-      warn(`${name} is ignored: a restore creates a data directory on this host, and changes no running cluster`);
-  }
 }
 
 function noteNextStep(
@@ -124,19 +113,6 @@ function noteNextStep(
   output.note(`start the node with this command and its other flags: ${restartCommand(data)}${file}`);
   if (authorityIn(records) !== null && config === undefined)
     output.note("for other hosts to join, add --init --advertise HOST, which prints a join token");
-}
-
-function notePlainHttp(
-  { rules, records }: Store,
-  { cert, isEtcdMember }: NodeValues & { readonly isEtcdMember: boolean },
-  output: Context["output"],
-): void {
-  // A cluster that was created with --init has its CA in the backup, and enables TLS by itself.
-  if (!rules.enabled || cert !== undefined || authorityIn(records) !== null) return;
-  const flag = isEtcdMember ? "https URLs" : "--cert";
-  output.note(
-    `proa: warning: the cluster has users, but a backup holds no TLS settings: without ${flag}, the node serves plain HTTP`,
-  );
 }
 
 /** Without a server list, the node is restored alone at its advertised address, and the other hosts join it. */
