@@ -3,7 +3,7 @@ import { runCommand } from "./commands/implementations.ts";
 import { allCommands, parseArguments } from "./commands/load.ts";
 import { printVersion } from "./commands/version.ts";
 import { anonymous, type Context, createContext, type Environment, type Globals } from "./context.ts";
-import { resolveGlobals } from "./parser/global_options.ts";
+import { type GlobalInput, resolveGlobals } from "./parser/global_options.ts";
 import { connectionSettings, globalsInContext } from "./client/contexts.ts";
 import { errorReport, isNegativeAnswer } from "./output/error_report.ts";
 import { traitsOf } from "./parser/command.ts";
@@ -17,9 +17,9 @@ import { exitOnStopSignals, handleByDefault } from "./process/stop_signals.ts";
 import { onLostAccess } from "../src/lib/acl.ts";
 import { unreachable } from "../src/lib/assert.ts";
 import { ProaError, unlessFailed, errorWithout } from "../src/lib/errors.ts";
-import { onAmbiguousUnit } from "../src/lib/value_parsers.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import { connectionVariable, needsConnectionVariable, readContexts } from "../src/client/contexts.ts";
+import { parentVariable, withParentTarget } from "../src/client/parent_command.ts";
 import type { Authentication } from "../src/client/credentials.ts";
 import { misplacedSecrets } from "./parser/misplaced_secrets.ts";
 import { secretsIn } from "../src/lib/secrets.ts";
@@ -33,16 +33,8 @@ export async function main(runtime: Runtime): Promise<never> {
   const wantsJson = (): boolean => asksForJson(argv) ?? ["json", "jsonl"].includes(env["PROA_OUTPUT"] ?? "");
   warnings.asJson = wantsJson;
   onLostAccess(warn);
-  // Warnings of the parser wait until the command is known, which decides whether output may block.
-  const parserWarnings: string[] = [];
-  onAmbiguousUnit((warning) => void parserWarnings.push(warning));
-  const releaseWarnings = (): void => {
-    for (const warning of parserWarnings.splice(0)) warn(warning);
-    onAmbiguousUnit(warn);
-  };
   let invocation: Invocation | undefined;
   const fail = (error: unknown): never => {
-    releaseWarnings();
     const secrets = invocation?.kind === "run" ? misplacedSecrets(invocation, env) : [];
     const report = errorReport(errorWithout(error, secrets), wantsJson());
     err(report.text);
@@ -55,7 +47,6 @@ export async function main(runtime: Runtime): Promise<never> {
     if (invocation.kind === "run" && invocation.command.programIn !== undefined) await runtime.launcher();
     if (invocation.kind === "run" && traitsOf(invocation.command, invocation.input).queuesOutput)
       (await import("./output/queued_output.ts")).queueOutput({ appends: invocation.command.runsNode === true });
-    releaseWarnings();
     // A node may re-execute itself, which would discard a signal that is caught but not yet handled.
     if (invocation.kind !== "run" || invocation.command.runsNode !== true) exitOnStopSignals();
     for (const event of ["uncaughtException", "unhandledRejection"]) handleByDefault(event, fail);
@@ -77,9 +68,10 @@ interface ProcessContext {
 async function runInvocation(invocation: Invocation, processContext: ProcessContext): Promise<void> {
   switch (invocation.kind) {
     case "run": {
-      const { command, input, globals } = invocation;
+      const { command, input } = invocation;
       rejectReturnsInVariables(processContext.env);
-      const { env, note } = await selectionFor(invocation, processContext.env);
+      const globals = withParentFlags(invocation, processContext.env);
+      const { env, note } = await selectionFor({ ...invocation, globals }, processContext.env);
       const isServer = command.timeLimit === "served";
       const traits = traitsOf(command, input);
       if (traits.endsWithReader) stdoutReader.onClosed = () => process.exit(0);
@@ -113,8 +105,12 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       try {
         const credentials = await authenticate(context, { ...traits, isNode: command.runsNode === true });
         const authentication = { ...credentials, clusterId: globals.clusterId };
-        const flags = { credentialFlags: globals, explicitSpace: globals.space };
+        const flags = { credentialFlags: globals, explicitSpace: invocation.globals.space };
         context = { ...context, ...flags, authentication, resolveGlobals: resolve, earlierContexts };
+        if (command.programIn !== undefined) {
+          const { jobVariables } = await import("./process/job_variables.ts");
+          context = { ...context, env: { ...env, ...jobVariables(globals, context, processContext.env) } };
+        }
         if (command.timeLimit === "own") stopTimer?.();
         return await runCommand(command, input, context);
       } catch (error) {
@@ -151,6 +147,15 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
   }
 }
 
+/** The global options, and in a job those of its parent. A data directory identifies its own cluster. */
+function withParentFlags(
+  { command, input, globals }: Extract<Invocation, { readonly kind: "run" }>,
+  env: Environment,
+): GlobalInput {
+  if (!env[parentVariable] || !traitsOf(command, input).connects || input.options["data"] !== undefined) return globals;
+  return { ...globals, ...withParentTarget(globals, env, command.inSpace === true) };
+}
+
 /** A command that does not connect to the selected cluster gets no credentials, even if it starts a cluster of its own. */
 async function authenticate(
   context: Context,
@@ -173,7 +178,7 @@ async function selectionFor(
   env: Environment,
 ): Promise<Selection> {
   if (globals.clusterId === undefined) return { env, note: null };
-  // A program inherits the shell's variables, so it would not follow its command to a context that only the search has chosen.
+  // A program that reads the variables itself would not follow its command to a context that only the search has chosen.
   const startsProgram = { ...input.args, ...input.options }[command.programIn ?? ""] !== undefined;
   if (startsProgram && globals.endpoints === undefined && globals.context === undefined) return { env, note: null };
   return (await import("./client/required_cluster.ts")).selectConnection(globals.clusterId, globals, env);

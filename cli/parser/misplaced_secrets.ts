@@ -18,7 +18,7 @@ const namePlaceholders = [...keyPlaceholders, "name", "role", "user"];
 /** The placeholders of values and programs, which proa passes on without parsing them. */
 const contentPlaceholders = ["value", "text", "cmd", "command"];
 /** Variables that proa sets for the programs that it runs, and variables in which a secret belongs. */
-const uncheckedVariables = /^PROA_(?:KEY|VALUE|AUTHOR|LOCK.*|PASSWORD|TOKEN|JOIN_TOKEN|USER|CONNECTION)$/;
+const uncheckedVariables = /^PROA_(?:KEY|VALUE|AUTHOR|LOCK.*|PARENT|PASSWORD|TOKEN|JOIN_TOKEN|USER|CONNECTION)$/;
 
 /** The secrets that a command got in place of a path, an address or a setting. Its error must not repeat them. */
 export function misplacedSecrets(line: ParsedLine, env: Environment): readonly string[] {

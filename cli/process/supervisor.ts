@@ -13,6 +13,7 @@ import { markerDescriptor, openMarkerFile } from "./marker_file.ts";
 import { Job, ownSession, ownTerminal, processName, tableSource } from "./job.ts";
 import { shellError, shellLine } from "./shell.ts";
 import { startWindowsGuard, type WindowsGuard } from "./windows_guard.ts";
+import { parentVariable } from "../../src/client/parent_command.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { errorCode, fileErrors, orNull } from "../../src/lib/system_errors.ts";
 import { windows } from "../../src/lib/windows.ts";
@@ -210,7 +211,11 @@ export class Supervisor {
       await this.guard?.write(`${job === null ? "new" : (job.leader ?? "-")} ${marker ?? "-"} ${seconds} ${folder}\n`);
     };
     await this.notifyGuard();
-    const variables = { ...program.variables, ...(marker !== null && { PROA_LOCK_GUARD: marker }) };
+    const variables = {
+      ...program.variables,
+      [parentVariable]: this.context.env[parentVariable],
+      ...(marker !== null && { PROA_LOCK_GUARD: marker }),
+    };
     const argv = argvOf(command);
     const descriptor = tableSource === "ps" && marker !== null ? openMarkerFile(marker) : null;
     const inherited = descriptor !== null && { inherits: { descriptor, as: markerDescriptor } };

@@ -1,14 +1,6 @@
 /** `proa lock` runs a program while holding a lock, and `proa locks` lists holders and waiters. */
 import { command, flag, InvalidValueError, option, optional, optionOr, required, rest } from "../../parser/command.ts";
 import { durationBetween, integer, text } from "../../parser/values.ts";
-import { ambiguityOf } from "../../../src/lib/duration.ts";
-
-/** Older options read `1M` as a minute, which would run a monthly job every minute. */
-function period(value: string): number {
-  const ambiguity = ambiguityOf(value);
-  if (ambiguity !== null) throw new InvalidValueError(ambiguity);
-  return durationBetween(1000, 36_500 * 86_400_000)(value);
-}
 
 function holderCount(value: string): number {
   if (/^\d+$/.test(value)) return integer(1)(value);
@@ -50,7 +42,11 @@ const lock = command({
       },
     ),
     noWait: flag("if the lock is held, print nothing and exit with 6, like flock -n"),
-    oncePer: option("duration", period, "run at most once in each period; otherwise print nothing and exit with 0"),
+    oncePer: option(
+      "duration",
+      durationBetween(1000, 36_500 * 86_400_000),
+      "run at most once in each period; otherwise print nothing and exit with 0",
+    ),
     conflictExitCode: option(
       "code",
       integer(0, 255),

@@ -12,6 +12,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import { Prompt, runWords, wordsOf } from "./prompt.ts";
 import { connectionVariable } from "../../../src/client/contexts.ts";
+import { parentVariable } from "../../../src/client/parent_command.ts";
 import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { utf8Text } from "../../../src/lib/key_text.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
@@ -109,6 +110,7 @@ function environmentOf(context: Context): NodeJS.ProcessEnv {
     ...Object.fromEntries(variablesOfConnection.map((variable) => [variable, context.env[variable]])),
     // Beside the PROA_CONTEXT below, each command would reject a variable that --context has overridden.
     ...(connection === undefined && { [connectionVariable]: undefined }),
+    [parentVariable]: undefined, // the variables below include what the shell has taken from its parent
     PROA_ENDPOINTS: endpointsOf(context).join(","),
     ...connectionVariables(context),
     ...(name !== undefined && { PROA_CONTEXT: name }),

@@ -1,0 +1,127 @@
+/**
+ * Lets a job of `proa lock`, `run` or `kv watch --exec` act on the cluster and the space of that command, its parent. The
+ * parent describes its connection in one variable, without credentials. Ordinary variables such as PROA_CONTEXT cannot do
+ * that: they would also apply to a job that names another cluster, and send the context's password there.
+ */
+import { readClientEndpoint, splitEndpoints } from "../api/endpoints.ts";
+import { crc32 } from "../lib/checksum.ts";
+import { ProaError } from "../lib/errors.ts";
+import { isRecord, parseJson } from "../lib/json.ts";
+import { quoteLine, unsetCommand } from "../lib/shell_quote.ts";
+import { readContexts, type Variables } from "./contexts.ts";
+
+/** The variable that holds a {@link Parent} as JSON. */
+export const parentVariable = "PROA_PARENT";
+
+/** The flags of a command, or the options of a client, that say where it acts. */
+export interface Target {
+  readonly context?: string | undefined;
+  readonly endpoints?: readonly string[] | undefined;
+  readonly ca?: string | undefined;
+  readonly clusterId?: string | undefined;
+  readonly space?: string | undefined;
+}
+
+/** The connection of the command that has started a job. */
+export interface Parent {
+  /** The flags that the job takes over. `space` is the space of the parent, whatever has selected it. */
+  readonly flags: Target;
+  /** The saved context that the parent uses; null if it uses none. */
+  readonly context: string | null;
+  readonly usesConnectionVariable: boolean;
+  /** The endpoints that the parent uses, whatever has selected them. */
+  readonly endpoints: readonly string[];
+  /** Whether a flag has selected the space, directly or through a context. */
+  readonly isSpaceTyped: boolean;
+  /** From {@link checksumsOf}. A variable with another value was set by the job. */
+  readonly checksums: Readonly<Record<string, number>>;
+}
+
+const selectingVariables = ["PROA_CONNECTION", "PROA_CONTEXT", "PROA_ENDPOINTS", "PROA_CA", "PROA_SPACE"] as const;
+type SelectingVariable = (typeof selectingVariables)[number];
+
+/** The checksums of the variables that select a connection. The values themselves may be secret. */
+export function checksumsOf(env: Variables): Parent["checksums"] {
+  return Object.fromEntries(selectingVariables.map((name) => [name, crc32(Buffer.from(env[name]?.trim() ?? ""))]));
+}
+
+/**
+ * Completes `own` with the flags of the parent, unless the job has chosen another cluster. Throws USAGE if the job could mean
+ * either of two places. `isInSpace` is false for a command that applies to no single space.
+ */
+export function withParentTarget(own: Target, env: Variables, isInSpace = true): Target {
+  const parent = parentIn(env);
+  if (parent === null) return own;
+  const checksums = checksumsOf(env);
+  const valueOf = (name: SelectingVariable): string | undefined => env[name]?.trim() || undefined;
+  const setByJob = (name: SelectingVariable) =>
+    checksums[name] === parent.checksums[name] ? undefined : valueOf(name);
+  const { flags } = parent;
+  const needsSpace = isInSpace && (own.space ?? setByJob("PROA_SPACE")) === undefined;
+  const withSpace = (target: Target): Target => {
+    if (!needsSpace || flags.space === undefined) return target;
+    if ((valueOf("PROA_SPACE") ?? flags.space) === flags.space) return { ...target, space: flags.space };
+    throw ambiguity("space", "PROA_SPACE names another", parent);
+  };
+
+  const context = own.context ?? setByJob("PROA_CONTEXT");
+  // A wrapper such as `proa --context prod` starts both commands, and then only the parent has --space.
+  if (context !== undefined) return context === flags.context ? withSpace(own) : own;
+  if (setByJob("PROA_CONNECTION") !== undefined) return own;
+  const isOfParent = (endpoint: string): boolean => parent.endpoints.map(addressOf).includes(addressOf(endpoint));
+  const listed = valueOf("PROA_ENDPOINTS") === undefined ? undefined : splitEndpoints(env["PROA_ENDPOINTS"] ?? "");
+  const endpoints = own.endpoints ?? (setByJob("PROA_ENDPOINTS") === undefined ? undefined : listed);
+  if (endpoints?.every(isOfParent) === false) {
+    // These may be other nodes of the same cluster.
+    if (needsSpace && parent.isSpaceTyped && valueOf("PROA_SPACE") !== flags.space)
+      throw ambiguity("space", "the job names other endpoints and no space", parent);
+    return own;
+  }
+
+  // A flag of the parent has overridden these variables. The job may rely on them, or may have set them to the same value.
+  const overridden = {
+    PROA_CONNECTION: valueOf("PROA_CONNECTION") !== undefined && !parent.usesConnectionVariable,
+    PROA_CONTEXT: (valueOf("PROA_CONTEXT") ?? parent.context) !== parent.context,
+    PROA_ENDPOINTS: endpoints === undefined && listed?.some(isOfParent) === false,
+  };
+  for (const [name, isOverridden] of Object.entries(overridden))
+    if (isOverridden) throw ambiguity("cluster", `${name} names another`, parent);
+  const isCurrent = parent.context !== null && (flags.context ?? valueOf("PROA_CONTEXT")) === undefined;
+  if (isCurrent && readContexts(env).current !== parent.context)
+    throw ambiguity("cluster", "the current context has changed since", parent);
+  return withSpace({
+    ...own,
+    context: flags.context,
+    endpoints: endpoints === undefined ? flags.endpoints : own.endpoints,
+    ca: own.ca ?? (setByJob("PROA_CA") === undefined ? flags.ca : undefined),
+    clusterId: own.clusterId ?? flags.clusterId,
+  });
+}
+
+function parentIn(env: Variables): Parent | null {
+  const text = env[parentVariable];
+  if (text === undefined || text === "") return null;
+  const parent = parseJson(Buffer.from(text));
+  if (isParent(parent)) return parent;
+  throw new ProaError("USAGE", `Cannot use ${parentVariable}: proa has not written this value`, {
+    hint: `run: ${unsetCommand(parentVariable)}`,
+  });
+}
+
+function isParent(value: unknown): value is Parent {
+  return (
+    isRecord(value) && isRecord(value["flags"]) && isRecord(value["checksums"]) && Array.isArray(value["endpoints"])
+  );
+}
+
+function addressOf(endpoint: string): string {
+  const result = readClientEndpoint(endpoint);
+  return (result.ok ? result.endpoint : endpoint).replace(/^localhost:/, "127.0.0.1:");
+}
+
+function ambiguity(subject: "space" | "cluster", reason: string, { flags, context, endpoints }: Parent): ProaError {
+  const cluster = context === null ? ["--endpoints", endpoints.join(",")] : ["--context", context];
+  const flag = quoteLine(subject === "space" ? ["--space", flags.space ?? "default"] : cluster);
+  const message = `Cannot choose a ${subject}: the proa command that started this job uses ${flag}, but ${reason}`;
+  return new ProaError("USAGE", message, { hint: `name the ${subject} in the job, as with ${flag}` });
+}

@@ -1,0 +1,41 @@
+/** Which flags a job takes from the command that has started it. */
+import { expect, test } from "bun:test";
+import { checksumsOf, type Parent, withParentTarget } from "../../src/client/parent_command.ts";
+
+const staging: Omit<Parent, "checksums"> = {
+  flags: { context: "ops", endpoints: ["a:1"], ca: "/ca.crt", clusterId: "aaaaaa", space: "staging" },
+  context: "ops",
+  usesConnectionVariable: false,
+  endpoints: ["a:1"],
+  isSpaceTyped: true,
+};
+
+/** The variables of a job whose parent was started with `shell`. */
+const jobOf = (shell = {}, parent = staging) => ({
+  ...shell,
+  PROA_PARENT: JSON.stringify({ ...parent, checksums: checksumsOf(shell) }),
+});
+
+test("a job takes the flags of its parent, unless it has its own", () => {
+  expect(withParentTarget({}, jobOf())).toEqual(staging.flags);
+  expect(withParentTarget({ space: "own", endpoints: ["a:1"] }, jobOf())).toEqual({ ...staging.flags, space: "own" });
+  expect(withParentTarget({}, { ...jobOf(), PROA_SPACE: "own" }).space).toBeUndefined();
+  expect(withParentTarget({}, jobOf(), false).space).toBeUndefined();
+  expect(withParentTarget({ context: "ops" }, jobOf())).toEqual({ context: "ops", space: "staging" });
+});
+
+test("a job that names another cluster takes nothing from its parent", () => {
+  for (const own of [{ context: "other" }, { endpoints: ["a:1", "b:1"], space: "own" }])
+    expect(withParentTarget(own, jobOf())).toEqual(own);
+  for (const set of [{ PROA_CONTEXT: "other" }, { PROA_CONNECTION: "x" }, { PROA_ENDPOINTS: "b:1", PROA_SPACE: "own" }])
+    expect(withParentTarget({}, { ...jobOf(), ...set })).toEqual({});
+});
+
+test("a job that could mean either of two places is refused", () => {
+  expect(() => withParentTarget({ endpoints: ["b:1"] }, jobOf())).toThrow("other endpoints and no space");
+  for (const name of ["PROA_SPACE", "PROA_CONTEXT", "PROA_ENDPOINTS", "PROA_CONNECTION"])
+    expect(() => withParentTarget({}, jobOf({ [name]: "other" }))).toThrow(`${name} names another`);
+  expect(() => withParentTarget({}, jobOf({}, { ...staging, flags: {} }))).toThrow("the current context has changed");
+  const agreeing = { PROA_SPACE: "staging", PROA_CONTEXT: "ops", PROA_ENDPOINTS: "a:1,b:1" };
+  expect(withParentTarget({}, jobOf(agreeing))).toEqual(staging.flags);
+});
