@@ -32,7 +32,7 @@ function certificateOf(presented: DetailedPeerCertificate): ClientCertificate {
     commonName: subject.commonName ?? "",
     organizations: subject.organizations,
     alternativeNames: alternativeNamesOf(subjectaltname),
-    issuer: issuer.commonName,
+    issuer: issuer.firstCommonName,
     serialNumber: serialNumberIn(raw),
     chain,
     chainDigest: createHash("sha256").update(chain.join()).digest("base64"),

@@ -6,8 +6,10 @@ import { fieldsOf, hexOf } from "./certificate_fields.ts";
 import { childrenOf, type DerValue } from "./der.ts";
 
 export interface DistinguishedName {
-  /** The first common name, or null. etcd takes the last, but a change would sign in existing clients as other users. */
+  /** The last common name, which is the most specific, as in etcd; null if there is none. */
   readonly commonName: string | null;
+  /** Identifies an issuer in the stored revocations, so it never changes. */
+  readonly firstCommonName: string | null;
   readonly organizations: readonly string[];
 }
 
@@ -23,9 +25,10 @@ export function namesIn(der: Uint8Array): Readonly<Record<"subject" | "issuer", 
 
 /** Reads `Name` of RFC 5280 §4.1.2.4. */
 export function distinguishedNameOf(name: DerValue | undefined): DistinguishedName {
-  const [commonName = ""] = commonNamesOf(name);
+  const commonNames = commonNamesOf(name);
   return {
-    commonName: commonName === "" ? null : commonName,
+    commonName: commonNames.at(-1) || null,
+    firstCommonName: commonNames[0] || null,
     organizations: valuesOf(name, oids.organization),
   };
 }

@@ -69,5 +69,5 @@ function parseList(der: Buffer): RevocationList {
     return normalizeSerial(integerText(serialNumber.content));
   });
   const [, issuer] = fields.filter(({ tag }) => tag === tags.sequence);
-  return { issuer: distinguishedNameOf(issuer).commonName, serialNumbers: new Set(serialNumbers) };
+  return { issuer: distinguishedNameOf(issuer).firstCommonName, serialNumbers: new Set(serialNumbers) };
 }

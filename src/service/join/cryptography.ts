@@ -64,7 +64,7 @@ function identityOf(cert: string): CertificateIdentity | null {
   try {
     const certificate = parseCertificate(cert, "the request");
     const { name, from, until, isCa, alternativeNames, serialNumber, usages } = certificateDetails(certificate);
-    const issuer = namesIn(certificate.raw).issuer.commonName ?? "";
+    const issuer = namesIn(certificate.raw).issuer.firstCommonName ?? "";
     const isServer = usages?.includes("server") ?? true;
     return { name, from, until, isCa, alternativeNames, ...serialOf(serialNumber), issuer, isServer };
   } catch (error) {

@@ -56,7 +56,7 @@ test("a host that is not ASCII never becomes another host", async () => {
 });
 
 test.skipIf(lacksOpenssl !== null)(
-  `a common name from OpenSSL is read exactly, and the first of two counts${leftOut(lacksOpenssl)}`,
+  `a common name from OpenSSL is read exactly, and the last of two counts${leftOut(lacksOpenssl)}`,
   () =>
     inTempDirectory((cwd) => {
       const nameOf = (subject: string, mask = "utf8only"): string => {
@@ -67,6 +67,6 @@ test.skipIf(lacksOpenssl !== null)(
       };
       expect([nameOf("/CN=ro\\\\ot"), nameOf("/O=x+CN=ada")]).toEqual(["ro\\ot", "ada"]);
       expect([nameOf("/CN=ü", "default"), nameOf("/CN=Ųoot", "default")]).toEqual(["ü", "Ųoot"]);
-      expect(nameOf("/CN=ada/CN=Users/DC=example")).toBe("ada");
+      expect(nameOf("/DC=example/CN=Users/CN=ada")).toBe("ada");
     }),
 );
