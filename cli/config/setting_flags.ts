@@ -7,14 +7,13 @@ import {
   settingOf,
 } from "../../src/server/node_settings.ts";
 import { formerNameOf } from "../parser/aliases.ts";
-import { flag, option, type OptionSpec, overridable } from "../parser/command.ts";
+import { flag, option, type OptionSpec } from "../parser/command.ts";
 
 /** The flags of all settings, for a command. */
 export const nodeSettingFlags = Object.fromEntries(
   Object.entries(nodeSettings).map(([name, row]) => {
     const { type, description } = row;
     const spec = option<unknown>(type.placeholder, type.parse, description, "defaultText" in row ? row : {});
-    if (type.placeholder === "file") return [name, overridable(spec)];
     return [name, type.shape === "switch" ? { ...spec, placeholder: null } : spec];
   }),
 ) as { readonly [Name in NodeSettingName]: OptionSpec<NodeSettingValues[Name]> };

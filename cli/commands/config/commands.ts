@@ -1,5 +1,5 @@
 /** `proa config`: the settings of a node as a file. */
-import { command, option, overridable, required } from "../../parser/command.ts";
+import { command, option, required } from "../../parser/command.ts";
 import { nodeSettingFlags, resetSettingsFlag } from "../../config/setting_flags.ts";
 import { text } from "../../parser/values.ts";
 
@@ -25,7 +25,7 @@ const print = command({
   options: {
     ...nodeSettingFlags,
     resetSettings: resetSettingsFlag,
-    config: overridable(option("file", text, "a TOML file", { defaultText: "$PROA_CONFIG" })),
+    config: option("file", text, "a TOML file", { defaultText: "$PROA_CONFIG" }),
   },
   examples: [
     { command: "proa config print --config node.toml", description: "the file, merged with variables and defaults" },

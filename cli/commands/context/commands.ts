@@ -1,15 +1,6 @@
 /** `proa context`: saved connection settings. */
 import { contextNameRule, isContextName } from "../../../src/lib/context_name.ts";
-import {
-  command,
-  flag,
-  InvalidValueError,
-  option,
-  optional,
-  overridable,
-  required,
-  yesFlag,
-} from "../../parser/command.ts";
+import { command, flag, InvalidValueError, option, optional, required, yesFlag } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { integer, text } from "../../parser/values.ts";
 
@@ -21,6 +12,7 @@ function newName(name: string): string {
 const add = command({
   path: ["context", "add"],
   connects: false,
+  readsConnection: ["endpoints", "context", "ca", "cert", "key", "user"],
   inSpace: true,
   summary: "Save endpoints, credentials and a space under a name",
   description:
@@ -56,7 +48,7 @@ const exportFile = command({
   options: {
     for: option("user", text, "export credentials for this user"),
     days: option("number", integer(1, 36_500), "the lifetime of the certificate for --for", { defaultText: "365" }),
-    caKey: overridable(option("file", pathText, "the CA's private key for --for")),
+    caKey: option("file", pathText, "the CA's private key for --for"),
     withPassword: flag("include the password of the current user"),
     replace: flag("replace an existing file"),
   },

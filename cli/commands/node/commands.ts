@@ -1,16 +1,16 @@
 /** `proa node`: one node of a cluster, as a process. */
-import { command, flag, option, overridable, yesFlag } from "../../parser/command.ts";
+import { command, flag, option, yesFlag } from "../../parser/command.ts";
 import { nodeSettingFlags, resetSettingsFlag } from "../../config/setting_flags.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { text } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
 
-const config = overridable(
-  option("file", text, "a file with settings, see proa help config", { defaultText: "$PROA_CONFIG" }),
-);
+const config = option("file", text, "a file with settings, see proa help config", { defaultText: "$PROA_CONFIG" });
 
-const nodeConfig = overridable(
-  option("file", text, "the file that the node is started with, for its directory, addresses and certificates"),
+const nodeConfig = option(
+  "file",
+  text,
+  "the file that the node is started with, for its directory, addresses and certificates",
 );
 
 const data = option("directory", pathText, "the data directory of the node", {
@@ -20,6 +20,7 @@ const data = option("directory", pathText, "the data directory of the node", {
 const start = command({
   path: ["node", "start"],
   connects: false,
+  readsConnection: ["context", "user"],
   runsNode: true,
   queuesOutput: ({ detach }) => detach !== true,
   asksPassword: ({ join, token, tokenFile }) => join !== undefined && (token ?? tokenFile) === undefined,

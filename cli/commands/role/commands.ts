@@ -1,6 +1,6 @@
 /** `proa role`: roles and their permissions. */
 import { keyEncoding } from "../../input/key_encoding.ts";
-import { command, option, optional, overridable, required, yesFlag } from "../../parser/command.ts";
+import { command, option, optional, required, yesFlag } from "../../parser/command.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, text } from "../../parser/values.ts";
 
@@ -9,8 +9,8 @@ const key = optional(text, "a key, or the start of a range");
 const end = optional(text, "the end of the range, exclusive");
 const keyOptions = {
   prefix: prefixOption("all keys with this prefix; without a value, KEY is the prefix; '' is every key"),
-  lock: overridable(option("name", text, "the lock, semaphore or election with this name")),
-  lease: overridable(option("id", integer(1), "the keys that are now attached to this lease")),
+  lock: option("name", text, "the lock, semaphore or election with this name"),
+  lease: option("id", integer(1), "the keys that are now attached to this lease"),
   keyEncoding,
 };
 
