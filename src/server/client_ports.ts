@@ -29,7 +29,9 @@ import { requiresCredentials } from "./unprotected_ports.ts";
 import { tokenFileIn } from "./token_file.ts";
 import type { Listen } from "../net/http/stream.ts";
 import { listenNode } from "../runtime/node_tcp.ts";
-import { ProaError } from "../lib/errors.ts";
+import { ProaError, unlessFailed } from "../lib/errors.ts";
+import { readPemFile } from "../net/tls/pem.ts";
+import type { ServiceTls } from "../service/access/tls.ts";
 
 /** The parts of a starting node that its client ports use. */
 interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
@@ -100,7 +102,7 @@ export async function openClientPorts(
     audit,
     page: settings.noUi === true ? null : async (request) => (await import("../ui/serve.ts")).servePage(request),
     machine: { ...machineOf(runtime, { directory: data, snapshots: snapshotsDirectory }), checkFiles },
-    tls: secure?.service ?? null,
+    tls: secure && withEtcdClientCa(secure.service, settings),
     requiresCredentials: requiresCredentials(settings, bound),
     start: {
       replicate: formatHostPort(bound.replicate),
@@ -123,6 +125,14 @@ export async function openClientPorts(
   }
   isUnusedAuditLog = false;
   return listening;
+}
+
+/** The clients of `proa etcd` may have a CA of their own, whose certificates can be revoked too. */
+function withEtcdClientCa(tls: ServiceTls, { etcdMember }: NodeSettings): ServiceTls {
+  const path = etcdMember?.clientTls?.ca ?? null;
+  if (path === null) return tls;
+  const clientCas = (): readonly string[] => unlessFailed(() => readPemFile(path).certificates) ?? [];
+  return { ...tls, trustedCas: () => [tls.trustedCas?.() ?? "", ...clientCas()].join("\n") };
 }
 
 /** Throws LOCAL_RESOURCE if the file cannot be opened: a node must not start without its configured audit log. */

@@ -1,6 +1,5 @@
 /** Revoked client certificates with real TLS. The simulator checks the races and the outages. */
 import { expect, test } from "bun:test";
-import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/connect.ts";
@@ -72,42 +71,6 @@ test(
   }),
 );
 
-test(
-  "the serial number of a node is refused, and one that was revoked while its node was down counts after its removal",
-  withEmbeddedHosts(async (a, b, c) => {
-    await a.ok("proa cert ca && proa cert client admin");
-    for (const name of ["0", "1", "2", "unused"]) await a.ok(`proa cert node 127.0.0.1 --name ${name}`);
-    const fileOf = (name: string): string => join(a.home, `tls/${name}.crt`);
-    const serialOf = (name: string): string => new X509Certificate(readFileSync(fileOf(name))).serialNumber;
-    const start = (host: typeof a, at: number) =>
-      host.embed(`${staticFlags(host, [a, b, c])} --cert ${fileOf(String(at))}`);
-    const revoke = (name: string): string =>
-      `proa cert revoke ${serialOf(name)} -e ${a.service} --cert ${fileOf("admin")}`;
-    const tls = { cert: fileOf("admin") };
-    await Promise.all([a, b, c].map(start));
-    // The first revocation may need every member. A file makes no node read the certificates of the others.
-    await a.ok("proa cert client ada");
-    await a.connect({ tls }).admin.revokeCertificate({ certificate: readFileSync(fileOf("ada"), "utf8") });
-    await c.kill();
-    await a.connect({ tls }).put("k", "before");
-    for (const name of ["0", "1"]) await a.fails(revoke(name), 2, "it is valid for a node");
-    await a.fails(revoke("ca"), 2, "is a CA");
-    for (const name of ["2", "unused"]) await a.ok(revoke(name));
-
-    await start(c, 2);
-    await c.ok(`proa put k after -e ${c.service} --cert ${tls.cert}`);
-    await a.fails(`proa get k -e ${a.service} --cert ${fileOf("unused")}`, 8, "was revoked");
-
-    // The certificate of a member is exempt only until its removal.
-    await a.fails(revoke("2"), 2, "it is valid for a node");
-    await a.ok(`proa get k -e ${a.service} --cert ${fileOf("2")}`);
-    await c.kill();
-    await a.connect({ tls }).put("k", "without node 3");
-    await a.ok(`proa cluster remove 3 --yes -e ${a.service} --cert ${tls.cert}`);
-    await a.fails(`proa get k -e ${a.service} --cert ${fileOf("2")}`, 8, "was revoked");
-  }),
-);
-
 const lacking = missing(["etcdctl", "curl", "openssl"]);
 
 test.skipIf(lacking !== null)(
@@ -151,12 +114,12 @@ test.skipIf(lacking !== null)(
     try {
       await client.get("k");
       await a.ok(`cp tls/app.crt old.crt && ${sign("app", "tls", 12)}`);
-      const { stderr } = await a.run(proa('cert revoke "$(openssl x509 -in old.crt -noout -serial)"'));
-      expect(stderr).toContain("the cluster knows no certificate with this serial number");
+      await a.fails(proa('cert revoke "$(openssl x509 -in old.crt -noout -serial)"'), 2, "lists no certificate");
+      await a.ok(proa("cert revoke old.crt"));
       expect((await client.get("k"))?.text).toBe("after");
     } finally {
       await client.close();
     }
-    expect(await a.ok(proa("cert ls"))).toMatch(/^8001\s+-\s+-\s+-\s+revoked$/m);
+    expect(await a.ok(proa("cert ls"))).toMatch(/^8001\s+app\s.*revoked$/m);
   }),
 );

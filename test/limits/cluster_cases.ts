@@ -73,7 +73,7 @@ export const clusterCases: Table = {
   "POST /v1/ca/rotation": asRoot(() => padded({ replace: "0".repeat(64) }), { fails: "400" }),
   "GET /v1/certificates": asRoot(),
   "POST /v1/certificates": asRoot(() => padded({ certificate: "" }, 16 * KiB), { fails: "400" }),
-  "POST /v1/certificates/revocations": asRoot(() => padded({ serial: "01" }, 16 * KiB)),
+  "POST /v1/certificates/revocations": asRoot(() => padded({ serial: "01" }, 16 * KiB), { fails: "400" }),
   "GET /v1/faults": asRoot(withSecret),
   "POST /v1/faults": asRoot(withSecret),
   // Only the nodes of `proa demo` have this route. Its command has at most 200 characters.

@@ -76,8 +76,7 @@ mixedTest(
     expect(findings).not.toContain("of gone");
 
     const { serial } = (await a.admin.certificates()).certificates.find(({ name }) => name === "ada");
-    await a.fails(`proa cert revoke ${serial.slice(0, 10)}`, 2, `resembles ${serial} of ada`);
-    await a.fails(`proa cert revoke ${"B1".repeat(20)}`, 2, "fingerprint");
+    await a.fails(`proa cert revoke ${serial.slice(0, 10)}`, 2, "lists no certificate");
     expect(await a.ok(`proa cert revoke ${BigInt(`0x${serial}`)}`)).toEndWith(`${serial} of ada`);
   }),
 );

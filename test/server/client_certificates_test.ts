@@ -1,12 +1,12 @@
 /** The list of client certificates over time: expiry, its limits, and the renewals on a host. */
 import { expect, test } from "bun:test";
-import { remainingAccessHints } from "../../src/api/remaining_access.ts";
 import { parseSerial } from "../../src/net/tls/serial_number.ts";
 import { initializeCluster } from "../../src/server/managed/initialize.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { certificatesMax, issuedIn, revokedIn, storeChange } from "../../src/service/access/certificate_records.ts";
-import { readingsOf, rejectMistake } from "../../src/service/access/certificate_lookup.ts";
 import { addCertificate, listCertificates, revokeCertificate } from "../../src/service/access/certificates.ts";
+import { NodeCertificates } from "../../src/service/access/node_certificates.ts";
+import { RevokedCertificates } from "../../src/service/access/revoked_certificates.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { adoptionChanges } from "../../src/service/join/ca_adoption.ts";
 import { finishRotation, rotateCa } from "../../src/service/join/ca_rotation.ts";
@@ -82,7 +82,8 @@ test("adding a certificate never undoes its revocation", () =>
   withCa(async ({ cryptography, call, issue, list }) => {
     const [byFile, bySerial] = [await issue("file", 1000), await issue("serial", 1000)];
     await revokeCertificate(call, { certificate: byFile });
-    await revokeCertificate(call, { serial: cryptography.identityOf(bySerial).serial });
+    // 0.7.0 has stored such records for unlisted numbers.
+    await changeRecords(call, [storeChange({ serial: cryptography.identityOf(bySerial).serial, revokedAt: 1 })]);
     expect(await list()).toEqual(["file revoked", "null revoked"]);
     for (const certificate of [byFile, bySerial]) await addCertificate(call, certificate);
     expect(await list()).toEqual(["file revoked", "serial revoked"]);
@@ -115,67 +116,54 @@ test("a full list drops only the revocations that have expired or whose CA has e
     const filler = (_: unknown, at: number) =>
       storeChange({ serial: `F${1e4 + at}`, revokedAt: 1, ca: cryptography.keyIdOf(ca.cert) });
     await changeRecords(call, Array.from({ length: certificatesMax - 1 }, filler));
-    expect((await rejection(revokeCertificate(call, { serial: "serial=01" }))).code).toBe("TOO_LARGE");
+    const [first, second] = [await issue("first", 9000), await issue("second", 9000)];
+    expect((await rejection(revokeCertificate(call, { certificate: first }))).code).toBe("TOO_LARGE");
 
     time.now += 1001;
-    await revokeCertificate(call, { serial: "serial=01" });
+    await revokeCertificate(call, { certificate: first });
     expect(revokedIn(node.records).some(({ name }) => name === "expiring")).toBe(false);
     // A connection from before the expiry may still be open.
     expect(call.context.access.revoked.check({ certificate, authorization: null })?.reason).toBe("certificate_revoked");
-    expect((await rejection(revokeCertificate(call, { serial: "serial=02" }))).code).toBe("TOO_LARGE");
+    expect((await rejection(revokeCertificate(call, { certificate: second }))).code).toBe("TOO_LARGE");
 
-    await changeRecords(call, [{ name: caRecord, value: JSON.stringify(await cryptography.newAuthority("new")) }]);
-    await revokeCertificate(call, { serial: "serial=02" });
-    expect(revokedIn(node.records).map(({ serial }) => serial)).toEqual(["02"]);
+    const next = await cryptography.newAuthority("new");
+    await changeRecords(call, [{ name: caRecord, value: JSON.stringify(next) }]);
+    await revokeCertificate(call, { certificate: await issue("third", 1000, next) });
+    expect(revokedIn(node.records).map(({ name }) => name)).toEqual(["third"]);
   }));
 
-test("a long serial number may be decimal, whether or not its certificate is listed", () =>
-  withCa(async ({ cryptography, call, issue, list }) => {
-    const [listed, offline] = [await issue("listed", 1000), await issue("offline", 1000)];
-    await addCertificate(call, listed);
-    for (const pem of [listed, offline])
-      await revokeCertificate(call, { serial: String(BigInt(`0x${cryptography.identityOf(pem).serial}`)) });
-    await addCertificate(call, offline);
-    expect(await list()).toEqual(["listed revoked", "null revoked", "offline revoked"]);
-  }));
+test.each([true, false])("a serial number revokes only a listed certificate (own CA: %p)", (isManaged) =>
+  withCa(
+    async ({ cryptography, call, ca, issue, list }) => {
+      const { serial } = await addCertificate(call, await issue("ada", 1000));
+      const others = [await issue("offline", 1000), ca.cert].map((pem) => cryptography.identityOf(pem).serial);
+      const typo = serial.slice(0, -1) + (serial.endsWith("1") ? "2" : "1");
+      for (const text of [...others, typo, `serial=${typo}`, serial.slice(0, 8), "1", "B1".repeat(20)])
+        expect((await rejection(revokeCertificate(call, { serial: text }))).message).toContain("lists no certificate");
+      expect(await list()).toEqual(["ada"]);
+      await revokeCertificate(call, { serial: String(BigInt(`0x${serial}`)) });
+      expect(await list()).toEqual(["ada revoked"]);
+    },
+    { isManaged },
+  ),
+);
 
-test("a mistyped serial number revokes nothing, and the error names the similar certificate", () =>
-  withCa(async ({ call, issue, list }) => {
-    const { serial } = await addCertificate(call, await issue("ada", 1000));
-    const reasonOf = async (text: string) => (await rejection(revokeCertificate(call, { serial: text }))).message;
-    for (const text of [serial, String(BigInt(`0x${serial}`))]) {
-      const typos = text
-        .split("")
-        .flatMap((digit, at) =>
-          ["", digit + digit, digit === "1" ? "2" : "1"].map((typed) => text.slice(0, at) + typed + text.slice(at + 1)),
-        );
-      for (const typo of [...typos, text.slice(0, 8), text.slice(-16), text + text])
-        expect(await reasonOf(typo)).toContain(`resembles ${serial} of ada`);
-    }
-    for (const text of ["1", "DEADBEEF", "AB".repeat(32)]) expect(await reasonOf(text)).toContain("no such numbers");
-    expect(await list()).toEqual(["ada"]);
-  }));
-
-test("with the operator's CA, an unlisted number is accepted unless it points to a listed certificate", () => {
-  const random = "5C1E0A7B93D2F4468A01B7C3E95D2F1044AA10FF";
-  const known = [
-    { serial: random, name: "ada" },
-    { serial: "1000", name: "bob" },
-    { serial: "0A", name: "eve", revokedAt: 1 },
-  ];
-  const revokedBy = (text: string): string => {
-    rejectMistake("revoke", { typed: parseSerial(text), known, hasOwnCa: false });
-    return readingsOf(parseSerial(text))
-      .map(({ serial }) => serial)
-      .join();
-  };
-  const next = random.replace(/10FF$/, "1100");
-  expect(["1001", "10", "0x4096", next].map(revokedBy)).toEqual(["1001", "10", "4096", next]);
-  expect(["1700000000", "0x1700000000"].map(revokedBy)).toEqual(["1700000000,6553F100", "1700000000"]);
-  expect(() => revokedBy("B1".repeat(32))).toThrow("fingerprint");
-  expect(() => revokedBy("4096")).toThrow("1000 of bob has it in decimal");
-  expect(() => revokedBy(random.replace("7B", "B7"))).toThrow("resembles");
-});
+test("a stored revocation of a number alone does not count while a member uses the certificate", () =>
+  withCa(
+    async ({ node, call }) => {
+      await changeRecords(
+        call,
+        ["0A", "0B"].map((serial) => storeChange({ serial, revokedAt: 1 })),
+      );
+      const members = new NodeCertificates(node, () => Promise.resolve({ serial: "0A", issuer: "test" }));
+      await members.read();
+      const revoked = new RevokedCertificates(node, call.context.clock, members);
+      const isRevoked = (serialNumber: string): boolean =>
+        revoked.check({ certificate: { commonName: "n", serialNumber, issuer: "test", isServer: true } }) !== null;
+      expect(["0A", "0B"].map(isRevoked)).toEqual([false, true]);
+    },
+    { isManaged: false },
+  ));
 
 test("a chain in any order names its client, and a text with several clients changes nothing", () =>
   withCa(async ({ call, ca, issue, list }) => {
@@ -191,10 +179,11 @@ test("a chain in any order names its client, and a text with several clients cha
 
 test("a negative serial number is stored in the form of each runtime, and listed once", () =>
   withCa(async ({ node, call, list }) => {
+    await changeRecords(call, [storeChange({ ...parseSerial("-81").hexadecimal, issuer: "", name: "ada" })]);
     await revokeCertificate(call, { serial: "serial=-81" });
     const names = node.records.list("certificate/").map(({ name }) => name);
-    expect(names).toEqual(["certificate/revoked/81", "certificate/revoked/FF7F"]);
-    expect(await list()).toEqual(["null revoked"]);
+    expect(names).toEqual(["certificate/revoked/81-0", "certificate/revoked/FF7F-0"]);
+    expect(await list()).toEqual(["ada revoked"]);
   }));
 
 test("a revocation names only the valid certificates of the same user", () =>
@@ -216,12 +205,12 @@ test("a revocation names only the valid certificates of the same user", () =>
       trusted_issuer: null,
     });
     expect((await remainingAfter(kept)).certificates).toEqual([]);
-    expect((await remainingAfter("serial=01")).password).toBeNull();
   }));
 
 test("a revocation says so if clients need no credentials", () =>
   withSingleNode(async ({ service: { context } }) => {
     const call = { context, caller: ownCaller, deadline: context.clock.now() + 60_000 };
+    await changeRecords(call, [storeChange({ serial: "01", issuer: "test", name: "ada" })]);
     expect((await revokeCertificate(call, { serial: "01" })).remaining_access.anonymous).toBe(true);
   }));
 
@@ -247,17 +236,6 @@ test("a certificate is reported from 30 days before its expiry to 7 days after i
     expect(text).toContain(`\nproa_client_certificate_expiry_time_seconds ${1000 + 31 * 86_400}\n`);
     time.now += 2 * dayMs;
     expect(await expiring()).toEqual([]);
-  }));
-
-test("the serial number of the CA and a fingerprint revoke nothing", () =>
-  withCa(async ({ cryptography, call, ca, list }) => {
-    const reasonOf = async (serial: string) => (await rejection(revokeCertificate(call, { serial }))).message;
-    const { serial } = cryptography.identityOf(ca.cert);
-    for (const text of [serial, `serial=${serial}`, String(BigInt(`0x${serial}`))])
-      expect(await reasonOf(text)).toContain("test is a CA");
-    for (const bytes of [20, 32]) expect(await reasonOf("B1".repeat(bytes))).toContain("fingerprint");
-    expect(await list()).toEqual([]);
-    await revokeCertificate(call, { serial: `serial=${"B1".repeat(20)}` });
   }));
 
 test("a certificate expires with its CA, and is reported until a week after the rotation", () =>
@@ -292,18 +270,19 @@ test("a certificate of an unknown CA, or one that begins too late, is no success
     { isManaged: false },
   ));
 
-test("with the operator's CA, a revocation warns unless the file leads to a trusted CA", () =>
+test("with the operator's CA, a revocation fails unless the file leads to a trusted CA", () =>
   withCa(
     async ({ cryptography, call, ca, issue }) => {
-      const warns = async (certificate: string) =>
-        remainingAccessHints(await revokeCertificate(call, { certificate }))
-          .join()
-          .includes("another cluster");
+      const fails = (certificate: string): Promise<boolean> =>
+        revokeCertificate(call, { certificate }).then(
+          () => false,
+          (error) => String(error).includes("no CA that this node trusts"),
+        );
       const other = await cryptography.newAuthority("test");
       const foreign = await issue("bob", 1000, other);
-      expect(await warns(await issue("ada", 1000))).toBe(false);
-      expect(await warns(foreign + other.cert)).toBe(true);
-      expect(await warns(other.cert + foreign + (await cryptography.signAuthority(ca, other.cert)))).toBe(false);
+      expect(await fails(await issue("ada", 1000))).toBe(false);
+      expect(await fails(foreign + other.cert)).toBe(true);
+      expect(await fails(other.cert + foreign + (await cryptography.signAuthority(ca, other.cert)))).toBe(false);
     },
     { isManaged: false },
   ));

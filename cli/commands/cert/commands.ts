@@ -1,5 +1,5 @@
 /** The definitions of the `proa cert` commands, which issue, inspect and revoke certificates, and rotate a cluster's CA. */
-import { command, flag, option, optionOr, overridable, required, rest, yesFlag } from "../../parser/command.ts";
+import { command, flag, option, optionOr, required, rest, yesFlag } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { text, integer, duration } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
@@ -10,8 +10,8 @@ const daysMax = 36_500;
 const dir = optionOr("directory", pathText, "tls", "the directory with the CA, and for the new files");
 const signing = {
   dir,
-  ca: overridable(option("file", pathText, "the CA certificate; defaults to ca.crt in the directory")),
-  caKey: overridable(option("file", pathText, "the CA's private key; defaults to ca.key in the directory")),
+  ca: option("file", pathText, "the CA certificate; defaults to ca.crt in the directory"),
+  caKey: option("file", pathText, "the CA's private key; defaults to ca.key in the directory"),
   days: optionOr("number", integer(1, daysMax), "365", "the lifetime in days, limited by that of the CA"),
 } as const;
 
@@ -77,6 +77,7 @@ const client = command({
 const show = command({
   path: ["cert", "show"],
   connects: false,
+  readsConnection: ["context", "cert"],
   summary: "Show and verify certificates",
   description:
     "Takes files or endpoints of running nodes. Exits with 8 if a certificate has expired, does not match its key or CA, or would be refused in a TLS handshake.",
@@ -107,11 +108,11 @@ const revoke = command({
   summary: "Revoke a client certificate",
   description:
     "All nodes reject the certificate, also on open connections. Its user, and the user's password, tokens and other certificates stay valid, and a warning names them. " +
-    "The certificate need not be listed. A revocation cannot be undone.",
+    "A certificate that proa cert ls does not list needs its file. A revocation cannot be undone.",
   args: {
     certificate: required(
       text,
-      "a hexadecimal serial number, a file with one client certificate, or a file from proa context export",
+      "a serial number from proa cert ls, a file with one client certificate, or a file from proa context export",
     ),
   },
   options: { yes: yesFlag },

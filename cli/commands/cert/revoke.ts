@@ -13,7 +13,7 @@ import type { RequestOf } from "../index.ts";
 import { remainingAccessHints } from "../../../src/api/remaining_access.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { connectionJson } from "../../../src/lib/connection_text.ts";
-import { proa, ProaError, asProaError, nullIfFailed } from "../../../src/lib/errors.ts";
+import { proa, ProaError, asProaError } from "../../../src/lib/errors.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
 import { formatInstant } from "../../../src/lib/moment.ts";
 import { readFileOrPipe, readOnce } from "../../../src/lib/pipes.ts";
@@ -22,15 +22,7 @@ import { decodeText } from "../../../src/lib/text_encoding.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import { readPemFile, splitPem, tlsError } from "../../../src/net/tls/pem.ts";
 import { normalSerial, parseSerial, type TypedSerial } from "../../../src/net/tls/serial_number.ts";
-import {
-  certificateCount,
-  chainOf,
-  findBySerial,
-  findLeaf,
-  readingsOf,
-  identitiesIn,
-  rejectMistake,
-} from "../../../src/service/access/certificate_lookup.ts";
+import { certificateCount, chainOf, findBySerial, findLeaf } from "../../../src/service/access/certificate_lookup.ts";
 import { x509Cryptography } from "../../../src/service/join/cryptography.ts";
 import { failOnOldNode } from "./old_node.ts";
 import { lookUpHosts, withKnownHosts } from "../../client/node_hosts.ts";
@@ -68,7 +60,6 @@ export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, con
   const revoked = await adminOf(context).revokeCertificate(request).catch(failOnOldNode(revoking));
   const { serial, name, node } = revoked;
   output.confirmation(revoked, `ok revoked ${label(serial, name)}`);
-  if (name === null) warn(unlistedWarning(certificate, revoked));
   for (const hint of remainingAccessHints(revoked)) warn(connectedText(hint, context));
   if (node === null) return;
   const effect = `node ${node} replaces the certificate and key of root on its host; exported copies stay revoked`;
@@ -120,33 +111,17 @@ function targetOfFile(path: string): Target {
   }
 }
 
-/** Compatibility (0.5.0): nodes read every number as hexadecimal and accept it, so the command rejects mistakes too. */
-async function findListed(typed: TypedSerial, context: Context): Promise<ReturnType<typeof findBySerial>> {
-  const admin = adminOf(context);
-  const list = await admin.certificates().catch((error: unknown) =>
-    // The node denies the revocation too, and audits that attempt.
-    asProaError(error).code === "FORBIDDEN" ? null : failOnOldNode(revoking)(error),
-  );
+/** The confirmation names the certificate's user. Null if this user may not see the list. */
+async function findListed(typed: TypedSerial, context: Context): Promise<ReturnType<typeof findBySerial> | null> {
+  const list = await adminOf(context)
+    .certificates()
+    .catch((error: unknown) =>
+      // The node denies the revocation too, and audits that attempt.
+      asProaError(error).code === "FORBIDDEN" ? null : failOnOldNode(revoking)(error),
+    );
   if (list === null) return null;
-  const known = list.certificates.map(({ serial, name, revoked_at }) => ({
-    serial,
-    ...(name !== null && { name }),
-    ...(revoked_at !== null && { revokedAt: Date.parse(revoked_at) }),
-  }));
-  const match = findBySerial(revoking, { typed, known });
-  if (match !== null) return match;
-  const own = await admin.ca().catch(nullIfFailed);
-  rejectMistake(revoking, { typed, known, hasOwnCa: own !== null, cas: identitiesIn(own?.ca ?? "", x509Cryptography) });
-  return null;
-}
-
-function unlistedWarning(argument: string, revoked: Json<"revokedCertificate">): string {
-  const warning =
-    "the cluster knows no certificate with this serial number, so check it for typing errors, and check its user for a password and other certificates";
-  const typed = parseSerial(argument);
-  const readsDecimal = revoked.remaining_access !== undefined; // Compatibility (0.5.0): nodes omit the field.
-  if (typed?.notation !== "ambiguous" || (readsDecimal && readingsOf(typed).length > 1)) return warning;
-  return `${warning}; the number was read as hexadecimal, so if it is decimal, the certificate 0x${typed.decimal?.serial} is still valid`;
+  const known = list.certificates.map(({ serial, name }) => ({ serial, ...(name !== null && { name }) }));
+  return findBySerial(revoking, typed, known);
 }
 
 function label(serial: string, name: string | null): string {

@@ -78,7 +78,7 @@ async function addToList(certificate: string, context: Context): Promise<void> {
     if (!(error instanceof ProaError)) throw error;
     if (error.reason === "unknown_route") return; // Compatibility (0.4.0): nodes have no list.
     const serial = normalSerial(parseCertificate(certificate, "the certificate").serialNumber);
-    warn(`proa cert ls may not list the certificate ${serial}: ${error.message}`);
+    warn(`proa cert ls may not list the certificate ${serial}, so keep the file to revoke it: ${error.message}`);
   }
 }
 

@@ -17,8 +17,6 @@ export interface TypedSerial {
   readonly hexadecimal: Serial;
   /** Null unless all digits are decimal digits. */
   readonly decimal: Serial | null;
-  /** `ambiguous`: nothing in the text shows its base. `openssl`: the output of `openssl x509 -serial`. */
-  readonly notation: "ambiguous" | "hexadecimal" | "openssl";
 }
 
 const integerTag = 0x02;
@@ -81,6 +79,5 @@ export function parseSerial(text: string): TypedSerial | null {
   return {
     hexadecimal: serialOf(number),
     decimal: /^-?\d+$/.test(number) ? serialOf(BigInt(number).toString(16)) : null,
-    notation: /^-?[1-9]\d+$/.test(trimmed) ? "ambiguous" : /^serial=/i.test(trimmed) ? "openssl" : "hexadecimal",
   };
 }

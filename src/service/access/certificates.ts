@@ -4,16 +4,16 @@ import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
 import { isoText } from "../../lib/moment.ts";
 import { expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
-import { parseSerial, type Serial } from "../../net/tls/serial_number.ts";
+import { parseSerial } from "../../net/tls/serial_number.ts";
 import { featureLevels, readResult, type RecordChange } from "../../wire/mod.ts";
-import { type Call, remainingMs, submit } from "../call.ts";
+import { type Call, submit } from "../call.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
 import type { ServiceContext } from "../context.ts";
 import type { Records } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
 import { withoutSuccessor } from "./certificate_expiry.ts";
-import { chainOf, findBySerial, findLeaf, identitiesIn, readingsOf, rejectMistake } from "./certificate_lookup.ts";
+import { chainOf, findBySerial, findLeaf, identitiesIn } from "./certificate_lookup.ts";
 import {
   certificateId,
   certificatesMax,
@@ -30,7 +30,6 @@ import {
   type StoredCertificate,
   withRevocation,
 } from "./certificate_records.ts";
-import { probeTimeoutMs } from "./node_certificates.ts";
 import { certificateIdsOf } from "./revoked_certificates.ts";
 import { rotationCommand } from "../../lib/rotation_advice.ts";
 
@@ -90,17 +89,16 @@ const storeIssued = operation<StoredCertificate, Certificate>({
   },
 });
 
-/** Revokes a certificate for good. It need not be in the list, and a repeated request is harmless. */
+/** Revokes a certificate for good. Only a serial number must be in the list, and a repeated request is harmless. */
 export const revokeCertificate = operation<Json<"certificateRevocation">, Json<"revokedCertificate">>({
   action: revoking,
   need: "root",
   async run(call, request) {
     const known = knownIn(await newestRecords(call));
-    const [target, ...otherReadings] =
+    const target =
       "serial" in request
-        ? await targetsOfSerial(call, known, request.serial)
-        : [targetOfPem(call.context, known, request.certificate)];
-    for (const other of otherReadings) await storeRevoked(call, other);
+        ? targetOfSerial(known, request.serial)
+        : targetOfPem(call.context, known, request.certificate);
     const revoked = await storeRevoked(call, target);
     await call.context.access.catchUp(); // the holder may have set a password just before the revocation
     const isTrusted = "serial" in request ? null : target.isUnverified !== true;
@@ -127,33 +125,22 @@ function remainingAccess(
   return { password: rules.enabled && (rules.users.get(name)?.digest.length ?? 0) > 0, certificates, anonymous };
 }
 
-async function targetsOfSerial(
-  call: Call,
-  listed: readonly StoredCertificate[],
-  text: string,
-): Promise<readonly [StoredCertificate, ...StoredCertificate[]]> {
-  const { access, node, platform } = call.context;
+function targetOfSerial(known: readonly StoredCertificate[], text: string): StoredCertificate {
   const typed = parseSerial(text);
   if (typed === null) throw invalidRequest(revoking, "serial is not a hexadecimal serial number", proa`cert ls`);
-  const match = findBySerial(revoking, { typed, known: listed });
-  if (match !== null) return [match];
-  const ofNodes = (await access.nodeCertificates?.read(Math.min(probeTimeoutMs, remainingMs(call) / 3))) ?? [];
-  if (ofNodes.some((one) => findBySerial(revoking, { typed, known: [one] }) !== null))
-    throw nodeCertificateError(revoking);
-  const [ca] = ownCasIn(node.records);
-  const trusted = [...ownCasIn(node.records), call.context.trustedCas()].join("\n");
-  const cas = identitiesIn(trusted, platform.cryptography).filter(({ isCa }) => isCa);
-  rejectMistake(revoking, { typed, known: listed, cas, hasOwnCa: ca !== undefined });
-  const unlisted = (number: Serial): StoredCertificate =>
-    withRevocation(node.records, { ...number, ...(ca !== undefined && { ca: platform.cryptography.keyIdOf(ca) }) });
-  const [first, ...others] = readingsOf(typed);
-  return [unlisted(first), ...others.map(unlisted)];
+  return findBySerial(revoking, typed, known);
 }
 
 function targetOfPem(context: ServiceContext, known: readonly StoredCertificate[], text: string): StoredCertificate {
   const { cryptography } = context.platform;
   const leaf = findLeaf(revoking, text, cryptography);
   const described = describe(context, { leaf, text }, revoking);
+  // The revocation would succeed in the wrong cluster. A node without TLS cannot tell.
+  if (described.isUnverified === true && context.trustedCas() !== "")
+    throw invalidRequest(revoking, "no CA that this node trusts has signed it", [
+      "if an intermediate CA has signed it, append that CA to the file; otherwise check the context: ",
+      proa`context ls`,
+    ]);
   // An old copy of a host's certificate is not listed, but may have the key that the host still uses.
   const keyId = cryptography.keyIdOf(leaf.pem);
   const host = known.find((one) => one.host?.keyId === keyId)?.host;

@@ -9,14 +9,11 @@ import { certificateIds, type StoredCertificate } from "./certificate_records.ts
 /** The verified certificate of a client port, or of this node for null. Resolves to null if the port presents none. */
 export type CertificateProbe = (endpoint: string | null, timeoutMs: number) => Promise<StoredCertificate | null>;
 
-export const probeTimeoutMs = 2000;
+const probeTimeoutMs = 2000;
 
 export class NodeCertificates {
   /** A member that does not respond keeps its last certificate. */
-  private readonly seen = new Map<
-    NodeId,
-    { readonly certificate: StoredCertificate; readonly ids: readonly string[] }
-  >();
+  private readonly idsOf = new Map<NodeId, readonly string[]>();
 
   constructor(
     private readonly node: Pick<NodeService, "id" | "servers">,
@@ -25,17 +22,16 @@ export class NodeCertificates {
 
   /** Whether a member used the certificate with this id when it last responded. */
   has(certificateId: string): boolean {
-    return this.node.servers.some(({ id }) => this.seen.get(id)?.ids.includes(certificateId));
+    return this.node.servers.some(({ id }) => this.idsOf.get(id)?.includes(certificateId));
   }
 
-  /** Contacts every member. Resolves to the certificates that are known afterwards. */
-  async read(timeoutMs = probeTimeoutMs): Promise<readonly StoredCertificate[]> {
-    const { node, seen } = this;
+  /** Contacts every member. */
+  async read(): Promise<void> {
+    const { node, idsOf } = this;
     const reads = node.servers.map(async ({ id, service }) => {
-      const certificate = await this.probe(id === node.id ? null : service, timeoutMs);
-      if (certificate !== null) seen.set(id, { certificate, ids: certificateIds(certificate) });
-      return seen.get(id)?.certificate ?? [];
+      const certificate = await this.probe(id === node.id ? null : service, probeTimeoutMs);
+      if (certificate !== null) idsOf.set(id, certificateIds(certificate));
     });
-    return (await Promise.all(reads)).flat();
+    await Promise.all(reads);
   }
 }

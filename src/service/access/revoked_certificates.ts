@@ -69,7 +69,7 @@ export class RevokedCertificates implements Revocations {
 
   /**
    * A number alone does not revoke a certificate while a member uses it, because that member could forward no request.
-   * Such a record exists if the member was down at the revocation. Compatibility (0.5.0): nodes accept every number.
+   * Releases up to 0.7.0 have stored such records.
    */
   private isExempt(id: string, { certificate }: PresentedCertificates): boolean {
     const { members, clock } = this;

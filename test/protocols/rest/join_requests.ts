@@ -60,7 +60,7 @@ export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promi
     await ask(call, 200, { certificate });
     await ask("GET /v1/certificates", 200);
   }
-  await ask("POST /v1/certificates/revocations", 200, { serial: "serial=0A" });
+  await ask("POST /v1/certificates/revocations", 400, { serial: "serial=0A" });
   await ask("GET /v1/certificates", 200);
   await ask("POST /v1/ca/rotation", 400, { replace: "short" });
   await ask("POST /v1/ca/rotation", 413, " ".repeat(100_000));

@@ -31,7 +31,8 @@ export async function revokeClient(stage: RevocationStage): Promise<void> {
   const ca = await administrator.readCaFromBackup();
   const pair = cluster.cryptography.issue(ca.key, "client", { commonName: "root" });
   const serial = cluster.cryptography.identityOf(pair.cert)?.serial ?? "";
-  if (makesEveryWrite(cluster.plan) || happens(random, 0.3))
+  const isListed = makesEveryWrite(cluster.plan) || happens(random, 0.5);
+  if (isListed)
     await administrator.insist("add a certificate", ({ admin }) => admin.addCertificate({ certificate: pair.cert }));
   const credentials = { name: "a client certificate", pair, revocation: () => revocations.certificates.get(serial) };
   const intruders = cluster.members.map((host) => stage.addIntruder(credentials, host));
@@ -42,7 +43,8 @@ export async function revokeClient(stage: RevocationStage): Promise<void> {
   if (happens(random, 0.3)) planLostLeader(cluster, between(random, 1000, 2000));
   else
     for (const host of sample(random, followers, 1)) beginAnyOutage(cluster, random, host, between(random, 300, 1500));
-  await revoke(stage, serial, pick(random, [{ serial }, { certificate: pair.cert }]));
+  const byFile = { certificate: pair.cert };
+  await revoke(stage, serial, pick(random, [isListed ? { serial } : byFile, byFile]));
   for (let round = 0; round < 2; round++) {
     // While `default` has no leader, the other spaces continue under the policy that they know.
     const isBinding = cluster.space === defaultSpace || cluster.up.every(({ node }) => node?.view(0).leader !== null);

@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { execFileSync } from "../../../helpers/child_process.ts";
 import { join } from "node:path";
 import { hasSigned } from "../../../../src/net/tls/checks.ts";
+import { x509Cryptography } from "../../../../src/service/join/cryptography.ts";
 import { inTempDirectory } from "../../../helpers/temp_directory.ts";
 import { lacksOpenssl } from "../../../net/tls/openssl.ts";
 import { leftOut } from "../../../helpers/tools.ts";
@@ -68,5 +69,7 @@ test.skipIf(lacksOpenssl !== null)(
       expect([nameOf("/CN=ro\\\\ot"), nameOf("/O=x+CN=ada")]).toEqual(["ro\\ot", "ada"]);
       expect([nameOf("/CN=ü", "default"), nameOf("/CN=Ųoot", "default")]).toEqual(["ü", "Ųoot"]);
       expect(nameOf("/DC=example/CN=Users/CN=ada")).toBe("ada");
+      // The stored revocations name an issuer by its first name.
+      expect(x509Cryptography.identityOf(readFileSync(join(cwd, "crt"), "utf8"))?.issuer).toBe("Users");
     }),
 );
