@@ -23,7 +23,7 @@ export interface BackupAccess {
   readonly note: (text: string) => void;
 }
 
-/** What to do if an address holds the backups of several clusters. */
+/** What to do if an address holds the backups of several clusters, or if its newest backup may be the wrong one. */
 type Ambiguity = "reject" | "note";
 
 /**
@@ -130,8 +130,14 @@ async function newestIn(target: BackupTarget, { note }: BackupAccess, ambiguity:
       },
     );
   }
-  note(`using the newest backup: ${target.addressOf(newest.name)}`);
   const complete = own.findLast((backup) => backup.complete);
+  if (!newest.complete && ambiguity === "reject") {
+    const other = complete === undefined ? "" : `, or the newest complete backup, ${addressOf(complete)}`;
+    throw new ProaError("USAGE", "Cannot choose a backup: the newest one lacks a space", {
+      hint: `name the file: ${addressOf(newest)}${other}`,
+    });
+  }
+  note(`using the newest backup: ${target.addressOf(newest.name)}`);
   if (complete !== undefined && complete !== newest)
     note(`it is partial; the newest complete backup is ${target.addressOf(complete.name)}`);
   if (clusters.size > 1) note("the address also holds backups with another cluster id: see proa backup ls");

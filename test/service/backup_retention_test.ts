@@ -147,6 +147,15 @@ test("a restore does not choose between clusters, or past a corrupt file that ma
     expect(await chosenIn(directory, "note")).toBe(renamed);
   }));
 
+test("a restore does not choose a partial backup", () =>
+  inTempDirectory(async (directory) => {
+    const [complete, partial] = [backupAt(1), backupAt(2, { complete: false })].map((each) => store(directory, each));
+    expect(await chosenIn(directory)).toContain("lacks a space");
+    expect(await chosenIn(directory, "note")).toBe(partial);
+    rmSync(join(directory, partial));
+    expect(await chosenIn(directory)).toBe(complete);
+  }));
+
 test("a restore does not take a manual backup if a scheduled one in its directory may be newer", () =>
   inTempDirectory(async (directory) => {
     const saveAll = (backup: StoredBackup): void =>
