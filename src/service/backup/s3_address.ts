@@ -28,6 +28,8 @@ export function parseS3Address(address: string): S3Address {
   const parameters = new URLSearchParams(query);
   if ([...parameters.keys()].some((name) => name !== "endpoint" && name !== "region"))
     throw invalid("the only parameters are endpoint and region");
+  if ([...parameters].some(([name, value]) => parameters.get(name) !== value))
+    throw invalid("a parameter is given with several values");
   const segments = path.split("/").filter((segment) => segment !== "");
   if (segments.some((segment) => segment === "." || segment === "..")) throw invalid("the prefix contains . or ..");
   const [endpoint, region] = [parameters.get("endpoint"), parameters.get("region")];

@@ -29,6 +29,7 @@ test("a node validates the settings, writes private files and reports the state 
       for (const [body, reason] of [
         [{ backup_to: "relative" }, "absolute"],
         [{ backup_to: "s3://key:secret@bucket" }, "bucket name"],
+        [{ backup_to: "s3://bucket?region=a&region=b" }, "several values"],
         [{ backup_to: directory, backup_interval: 60 }, "a duration"],
         [{ backup_to: directory, backup_keep: 0 }, "from 1"],
         [{ backup_to: directory, history_revisions: 0 }, "history_revisions"],
