@@ -47,6 +47,17 @@ test("flags override variables, and unused settings are reported", async () => {
   expect(await read("--client-cert-auth false").catch(String)).toContain("not a valid flag");
 });
 
+test("a configuration file does not silently replace a certificate check", () =>
+  inTempDirectory(async (directory) => {
+    const path = join(directory, "etcd.yaml");
+    const errorOf = (flags: string[], env = {}) =>
+      readFlags(["--config-file", path, ...flags], env).then(() => null, String);
+    writeFileSync(path, "client-transport-security:\n  trusted-ca-file: ca.crt\n");
+    expect(await errorOf(["--client-cert-auth"])).toContain("--client-cert-auth would have no effect");
+    expect(await errorOf([], { ETCD_PEER_TRUSTED_CA_FILE: "ca.crt" })).toContain("--peer-trusted-ca-file would");
+    expect(await errorOf(["--client-cert-auth=false", "--trusted-ca-file=ca.crt"])).toBe(null);
+  }));
+
 test("a configuration file replaces the flags, in any encoding", () =>
   inTempDirectory(async (directory) => {
     const path = join(directory, "etcd.yaml");
@@ -150,6 +161,11 @@ test("settings that cannot be honoured are refused before anything is created", 
       ["--trusted-ca-file=", "require --trusted-ca-file"],
       ["--listen-client-urls=http://10.0.0.1:2379", "--client-cert-auth cannot be enforced"],
       [`${withoutClientCa} ${plainPeers} --peer-client-cert-auth`, "--peer-client-cert-auth cannot be enforced"],
+      [
+        "--listen-client-urls=http://10.0.0.1:2379 --client-cert-auth=false --client-crl-file=crl",
+        "--client-crl-file cannot be enforced",
+      ],
+      [`${withoutClientCa} ${plainPeers} --peer-cert-allowed-cn=peer`, "--peer-cert-allowed-cn cannot be enforced"],
       [loopbackClients, "the peer port would accept any client"],
       [`--cert-file= --auto-tls ${plainPeers}`, "requires https peer URLs with a CA"],
       ["--cipher-suites=ROT13", "unknown cipher suite"],

@@ -33,6 +33,12 @@ const valueFlags = splitNames(`
 
 export const flagNames: readonly string[] = [...booleanFlags, ...valueFlags];
 
+/** The flags that limit which certificates a side accepts. Ignoring one would admit clients that it excludes. */
+export const certificateChecks = {
+  client: ["client-cert-auth", "client-cert-allowed-hostname", "client-crl-file"],
+  peer: ["peer-client-cert-auth", "peer-cert-allowed-cn", "peer-cert-allowed-hostname", "peer-crl-file"],
+} as const;
+
 /** The flag that `name` stands for; null if etcd has none. */
 export function flagNamed(name: string): string | null {
   const stable = name.replace(/^experimental-/, "");

@@ -2,7 +2,7 @@
 import { assert } from "../../../src/lib/assert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { InvalidValueError, type Parse, parseOrThrow } from "../../parser/command.ts";
-import { flagNames } from "./flag_names.ts";
+import { booleanFlags, flagNames } from "./flag_names.ts";
 import { ambiguityOf, durationMs } from "../../../src/lib/duration.ts";
 
 /** A setting as it was given. `source` is the flag, the variable or the key in the file. */
@@ -44,6 +44,11 @@ export class EtcdFlags {
 
   isOn(name: string, byDefault = false): boolean {
     return this.get(name, goBoolean) ?? byDefault;
+  }
+
+  /** Whether a boolean flag is on, or any other flag has a value. */
+  isSet(name: string): boolean {
+    return booleanFlags.includes(name) ? this.isOn(name) : this.text(name) !== undefined;
   }
 
   list<T>(name: string, parse: Parse<T>): readonly T[] {

@@ -8,6 +8,7 @@ import type { TlsRestrictions } from "../../../src/net/tls/restrictions.ts";
 import { dataPath, writeStateFiles } from "../../../src/storage/mod.ts";
 import { InvalidValueError } from "../../parser/command.ts";
 import { choice, integer } from "../../parser/values.ts";
+import { certificateChecks } from "./flag_names.ts";
 import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 import { dataDirectoryOf } from "./initial_cluster.ts";
 import { clientUrl } from "./urls.ts";
@@ -96,8 +97,8 @@ function haveSamePem(one: string, other: string): boolean {
 
 /** Refuses flags that demand certificates on a side that has no TLS listener. */
 export function rejectUnenforceable(flags: EtcdFlags, side: Side): void {
-  const required = side === "client" ? "client-cert-auth" : "peer-client-cert-auth";
-  if (flags.isOn(required))
+  const required = certificateChecks[side].find((name) => flags.isSet(name));
+  if (required !== undefined)
     throw etcdUsageError(`--${required} cannot be enforced on http URLs`, `use https in --listen-${side}-urls`);
 }
 

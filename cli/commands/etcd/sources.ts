@@ -1,8 +1,10 @@
 /** Reads etcd's settings from the command line, the environment and the configuration file. */
 import { nearest } from "../../../src/lib/suggestion.ts";
 import type { Environment } from "../../context.ts";
-import { flagNamed, flagNames, booleanFlags } from "./flag_names.ts";
+import { certificateChecks, flagNamed, flagNames, booleanFlags } from "./flag_names.ts";
 import { EtcdFlags, type RawSetting, etcdUsageError } from "./flags.ts";
+
+const protections = [...certificateChecks.client, ...certificateChecks.peer, "trusted-ca-file", "peer-trusted-ca-file"];
 
 /** A flag overrides a variable. As in etcd, a configuration file replaces both. */
 export async function readFlags(argv: readonly string[], env: Environment): Promise<EtcdFlags> {
@@ -13,7 +15,14 @@ export async function readFlags(argv: readonly string[], env: Environment): Prom
   if (path === undefined || flags.isOn("version")) return flags;
   const { settingsInFile } = await import("./yaml_file.ts");
   const replaced = given.filter(({ name }) => name !== "config-file").map((other) => ({ ...other, name: null }));
-  const fromFile = new EtcdFlags([...replaced, ...settingsInFile(path)]);
+  const inFile = settingsInFile(path);
+  const fromFile = new EtcdFlags([...replaced, ...inFile]);
+  const dropped = protections.find((name) => flags.isSet(name) && !new EtcdFlags(inFile).isSet(name));
+  if (dropped !== undefined)
+    throw etcdUsageError(
+      `--${dropped} would have no effect, because ${path} replaces all flags and ETCD_* variables`,
+      "move the setting into that file",
+    );
   // etcd accepts the repeat, so a member that etcd has started must start here too.
   if (typed.some(({ name, text }) => name === "config-file" && text.trim() !== path))
     fromFile.notes.push("--config-file was given more than once; only the last value is used");
