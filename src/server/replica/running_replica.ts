@@ -108,6 +108,8 @@ export class RunningReplica implements Replica {
     options: ReadOptions = {},
   ): Promise<{ readonly sequence: number; readonly bytes: number }> {
     checkWriteOptions(options, ["consistency", "timeoutMs"]);
+    if ("recipients" in options && options.recipients !== undefined)
+      throw new ProaError("USAGE", 'Unknown option "recipients"; to encrypt, use proa backup save --recipient');
     if (typeof file !== "string" || file === "") throw new ProaError("USAGE", "backup needs the path of a file");
     return this.state.saveBackup(file, options);
   }

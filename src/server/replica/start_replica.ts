@@ -198,13 +198,22 @@ function checkOptions(options: ReplicaOptions): void {
     typeof codec.encode === "function" && typeof codec.decode === "function",
     "codec must have encode and decode methods",
   );
-  check(["undefined", "boolean"].includes(typeof options.exactValues), "exactValues must be true or false");
+  for (const name of ["exactValues", "existing", "insecure"] as const)
+    check(["undefined", "boolean"].includes(typeof options[name]), `${name} must be true or false`);
+  for (const name of ["etcdPort", "etcdSpace", "etcd"])
+    check(Reflect.get(options, name) === undefined, `${name} applies only to a key-value store`);
   check(Number.isInteger(snapshotEntries) && snapshotEntries > 0, "snapshotEntries must be a positive integer");
   for (const name of ["onApplied", "onRestored"] as const)
     check(["undefined", "function"].includes(typeof options[name]), `${name} must be a function`);
   if (tls === undefined) return;
   checkOptionNames(tls, ["ca", "cert", "key", "mode", "clientCertificates"]);
   check(typeof tls.cert === "string", "tls.cert must be the path of a certificate");
+  const { mode = "required", clientCertificates = "required" } = tls;
+  check(["required", "both"].includes(mode), 'tls.mode must be "required" or "both"');
+  check(
+    ["required", "optional"].includes(clientCertificates),
+    'tls.clientCertificates must be "required" or "optional"',
+  );
   check(transport === "tcp", "TLS requires the TCP transport; with UDP, use clusterKeyFile");
 }
 

@@ -92,6 +92,10 @@ test("malformed options are rejected before a data directory is created", () =>
       [{ join: "127.0.0.1:5001" }, "join must be an array"],
       [{ transport: "quic" }, 'transport must be "tcp" or "udp"'],
       [{ codec: JSON }, "codec must have encode and decode"],
+      [{ existing: "true" }, "existing must be true or false"],
+      [{ etcdPort: 2379 }, "etcdPort applies only to a key-value store"],
+      [{ tls: { cert: "a.crt", clientCertificates: true } }, "tls.clientCertificates must be"],
+      [{ tls: { cert: "a.crt", mode: "require" } }, "tls.mode must be"],
       [{ tls: { ca: "ca.crt" } }, "tls.cert must be the path"],
       [{ tls: { cert: "a.crt", cacert: "ca.crt" } }, 'Unknown option "cacert"'],
     ];
@@ -119,6 +123,7 @@ test("misspelled options of a request are rejected, and other fields are ignored
       for (const name of ["dryRun", "plan", "ifRevision"])
         expect(await errorOf(write({ [name]: true }))).toContain(`"${name}"; this call does not support it`);
     }
+    expect(await errorOf(replica.backup("/missing/file", { recipients: ["age1"] }))).toContain('"recipients"');
     expect(await errorOf(replica.read(0, misspelled))).toContain('Unknown option "timeout"');
     expect(await errorOf(replica.transferLeadership(1, misspelled))).toContain('Unknown option "timeout"');
     expect(await errorOf(replica.promote(1, misspelled))).toContain('Unknown option "timeout"');
