@@ -15,7 +15,7 @@ Usage: install.sh [options]
   --version V    the version to install, if SOURCE has several
   --dir DIR      the installation directory (default: ~/.local/bin, or /usr/local/bin for root)
   --dry-run      print what would be done without doing it
-  --uninstall    remove DIR/proa, and name the systemd services that run it
+  --uninstall    remove DIR/proa, unless an enabled systemd service runs it
   -h, --help     show this help
 
 Downloads require curl or GNU wget, which verify the server's certificate. Their configuration files are ignored.
@@ -45,6 +45,7 @@ main() {
     esac
     shift
   done
+  if [ "$action" = uninstall ] && [ -n "$version" ]; then misuse "--uninstall cannot choose a version"; fi
   choose_directory
   "$action"
 }
@@ -60,10 +61,11 @@ sanitize_environment() {
 set_option() {
   [ -n "$2" ] || misuse "$1 needs a value"
   case $1 in
-    --from) from=$2 ;;
-    --version) version=${2#v} ;;
-    --dir) dir=$2 ;;
+    --from) earlier=$from from=$2 ;;
+    --version) earlier=$version version=${2#v} ;;
+    --dir) earlier=$dir dir=$2 ;;
   esac
+  [ -z "$earlier" ] || misuse "$1 is given twice"
 }
 
 # Sets dir (absolute) and target, the file that is installed or removed.
@@ -118,6 +120,7 @@ uninstall() {
   if [ ! -f "$target" ] && [ ! -L "$target" ]; then
     fail "Cannot uninstall: there is no $target" "specify the installation directory with --dir"
   fi
+  for_each_unit require_disabled
   warnings=$(for_each_unit warn_of_unit 2>&1) # while links to the target still resolve
   if [ "$dry_run" = yes ]; then
     echo "would remove $target"
@@ -128,8 +131,26 @@ uninstall() {
   if [ -n "$warnings" ]; then printf '%s\n' "$warnings" >&2; fi
 }
 
+# Without its executable, the node would keep running, and fail only at its next restart.
+require_disabled() {
+  runs_target || return 0
+  case $unit in
+    *@) set -- /etc/systemd/system/*.wants/"$unit"*.service ;;
+    *) set -- /etc/systemd/system/*.wants/"$unit.service" ;;
+  esac
+  [ -L "$1" ] || return 0
+  choose_removal
+  fail "Cannot uninstall: $unit.service is enabled, and runs $target" "first run as root: $removal"
+}
+
 warn_of_unit() {
   runs_target || return 0
+  choose_removal
+  note "$unit.service stays installed, and cannot start without $target; to stop and remove it, run as root: $removal"
+}
+
+# Sets removal, the command that stops and removes the unit.
+choose_removal() {
   case $unit in
     *@) removal="systemctl stop '$unit*' && systemctl disable $unit.service" ;;
     *) removal="systemctl disable --now $(quoted "$unit")" ;;
@@ -137,7 +158,6 @@ warn_of_unit() {
   case $unit_file in
     /etc/*) removal="$removal && rm $(quoted "$unit_file")" ;; # files elsewhere belong to a package
   esac
-  note "$unit.service stays installed, and cannot start without $target; to stop and remove it, run as root: $removal"
 }
 
 # Calls the function $1 for each systemd service. A unit can have any name, so all are read, and without systemctl,
@@ -349,6 +369,8 @@ choose_tool() {
 
 # Called without --from: a release has this script in it, a source tree has the release that it built.
 default_source() {
+  # In a pipe, $0 is the shell, and a release in the working directory may be anyone's.
+  [ -f "$0" ] || misuse "this script is not in a file, so --from is required"
   case $0 in
     */*) beside=${0%/*} ;;
     *) beside=. ;;

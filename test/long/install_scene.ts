@@ -65,7 +65,8 @@ export class Scene {
 
   /** Runs the installer from the release into the directory of the scene. */
   install(...options: string[]): Promise<Finished> {
-    return this.installer(["--from", this.release, "--dir", this.dir, ...options]);
+    const from = options.includes("--from") ? [] : ["--from", this.release];
+    return this.installer([...from, "--dir", this.dir, ...options]);
   }
 
   installer(options: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Finished> {

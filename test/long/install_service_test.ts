@@ -121,6 +121,20 @@ describe.skipIf(reason !== null)(`install.sh --uninstall${leftOut(reason)}`, () 
     }
   });
 
+  testScene("refuses while a service or an instance of a template is enabled", async (scene) => {
+    await scene.install();
+    for (const [name, enabled] of [
+      ["proa", "proa"],
+      ["proa@", "proa@1"],
+    ]) {
+      const file = `${etc}/${name}.service`;
+      const units = { [file]: shipped(scene.proa), [`${etc}/multi-user.target.wants/${enabled}.service`]: file };
+      const { status, stderr } = await withUnits(scene, units, "--uninstall");
+      expect([status, fs.existsSync(scene.proa)]).toEqual([1, true]);
+      expect(stderr).toContain(`${name}.service is enabled`);
+    }
+  });
+
   testScene("says how to remove all instances of a template", async (scene) => {
     expect(await warnings(scene, { [`${etc}/proa@.service`]: shipped(scene.proa) })).toEndWith(
       `: systemctl stop 'proa@*' && systemctl disable proa@.service && rm ${etc}/proa@.service\n`,

@@ -261,6 +261,8 @@ describe("install.sh changes nothing when", () => {
     expectRefusal(await scene.install("--frobnicate"), 2, "unknown option --frobnicate");
     expectRefusal(await scene.install("proa"), 2, "unknown option proa");
     expectRefusal(await scene.install("--version"), 2, "--version needs a value");
+    expectRefusal(await scene.install("--dir", scene.home), 2, "--dir is given twice");
+    expectRefusal(await scene.install("--uninstall", "--version", "1"), 2, "--uninstall cannot choose a version");
     expectRefusal(await scene.install("--dir="), 2, "--dir needs a value");
     for (const place of ["ftp://example.org/proa", "http://example.org/proa"])
       expectRefusal(await scene.install("--from", place), 2, "--from takes a path, https:// or file://");
