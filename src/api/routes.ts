@@ -264,7 +264,7 @@ export const apiRoutes = {
     errors: [413, 503],
   },
   "POST /v1/certificates/revocations": {
-    summary: "Revoke a client certificate permanently, whether or not it is in the list",
+    summary: "Revoke a client certificate permanently; a serial number must be in the list",
     needs: "root",
     bodyBytesMax: 16 * 1024,
     action: "revoke the certificate",
