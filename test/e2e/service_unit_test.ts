@@ -1,6 +1,6 @@
 /** The unit that `proa node install` derives from a node's paths and owners. test/guest runs such units under systemd. */
 import { expect, test } from "bun:test";
-import { chmodSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { updateStartRecord } from "../../src/server/start_record.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -55,6 +55,24 @@ linuxTest(
   }),
 );
 
+linuxTest(
+  "no service is installed that would lose its S3 credentials, its data or its audit log",
+  withHosts(async (a) => {
+    const data = mkdtempSync("/dev/shm/proa-");
+    try {
+      await a.ok("mkdir logs");
+      await a.start(`AWS_PROFILE=backups proa node start --data ${data} --advertise ${a.at} --audit-log logs/audit`);
+      const install = `proa node install --data ${data}`;
+      await a.fails(install, 2, `${data} is in a temporary directory`);
+      updateStartRecord(data, { backup_to: "s3://bucket" });
+      await a.fails(install, 2, "AWS_PROFILE, which the service would not inherit");
+      await a.fails(`proa node stop --data ${data} && rm -r logs && ${install}`, 2, "for its audit log");
+    } finally {
+      rmSync(data, { recursive: true, force: true });
+    }
+  }),
+);
+
 const rootReason = missing(["setpriv"], { root: true });
 
 test.skipIf(rootReason !== null)(
@@ -71,6 +89,9 @@ test.skipIf(rootReason !== null)(
     await a.ok(`head -c 200000 /dev/zero | proa put large - -e ${a.service} && proa node stop --data n`);
     expect(await a.ok("find n ! -user 65534")).toBe("");
     await a.fails(`chown 65534 key && chown 0 n/raft.db && ${print}`, 0, "stop the node and run: chown -hR");
+
+    updateStartRecord(`${a.home}/n`, { backup_to: `${a.home}/backups` });
+    await a.fails(`mkdir -m 755 backups && ${print}`, 2, `cannot use ${a.home}/backups`);
   }),
 );
 

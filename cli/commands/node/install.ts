@@ -1,13 +1,13 @@
 /** Implements `proa node install`. Every step can be repeated, and none moves or deletes data. */
 import { spawnSync } from "node:child_process";
-import { accessSync, constants, existsSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { dataDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
 import { createUserCommand, findUser } from "./service_account.ts";
 import { invokedProgram } from "./service_paths.ts";
-import { planService } from "./service_plan.ts";
+import { planService, type Risks } from "./service_plan.ts";
 import { verifiedProcess } from "./subcommands.ts";
 import { unitText } from "./unit.ts";
 import { isService, unitPath } from "../../../src/host/service_unit.ts";
@@ -19,7 +19,7 @@ import { durationText } from "../../../src/lib/duration.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { canonicalPath, isSameFile } from "../../../src/lib/same_file.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
-import { succeeds } from "../../../src/lib/system_errors.ts";
+import { orNull, succeeds } from "../../../src/lib/system_errors.ts";
 import { directoryInUse, hasIdentity, readStateFile } from "../../../src/storage/mod.ts";
 
 const timeoutMsDefault = 60_000;
@@ -34,13 +34,15 @@ export async function installService(request: RequestOf<"node install">, context
   const first = await planService(data, context);
   const unit = unitText(first);
   if (request.print) {
+    if (first.volatile !== null) output.note(`${first.volatile} may not survive a reboot`);
     const steps = first.preparation.map((words) => quoteLine(words)).join(" && ");
     if (steps !== "") output.note(`before you start this unit, stop the node and run: ${steps}`);
     return output.result({ unit, user: first.user, data }, () => unit);
   }
+  const node = findNode(runtime, data);
+  checkRisks(first, node?.pid);
   checkHost(data, context);
 
-  const node = findNode(runtime, data);
   const running = node === null ? null : verifiedProcess(data, node);
   const isCurrent =
     readStateFile(unitPath) === unit &&
@@ -81,6 +83,24 @@ function directoryOf(given: string | undefined, { env }: Context): string {
   throw new ProaError("NOT_FOUND", `Cannot install a service: there is no node in ${paths.join(" or ")}`, {
     hint: `check that its volume is mounted, or ${hint}; a new host must first create or join a cluster: see proa help node start`,
   });
+}
+
+/** Throws USAGE if the service would lose its files, or the S3 credentials of the running node. */
+function checkRisks({ volatile, usesS3 }: Risks, pid: number | undefined): void {
+  const refuse = (reason: string, hint: string): ProaError =>
+    new ProaError("USAGE", `Cannot install the service: ${reason}`, { hint });
+  const environment = usesS3 ? (orNull(() => readFileSync(`/proc/${pid}/environ`, "utf8")) ?? "") : "";
+  const variable = /(?:^|\0)(AWS_(?:SECRET_ACCESS_KEY|PROFILE|WEB_IDENTITY_TOKEN_FILE))=[^\0]/.exec(environment)?.[1];
+  if (variable !== undefined && !existsSync(`${unitPath}.d`))
+    throw refuse(
+      `the node's backups to S3 use ${variable}, which the service would not inherit`,
+      `set the variables under [Service] in ${unitPath}.d/s3.conf, and repeat this command`,
+    );
+  if (volatile !== null)
+    throw refuse(
+      `${volatile} is in a temporary directory`,
+      "stop the node, move that path to a permanent place, and start the node there",
+    );
 }
 
 function checkHost(data: string, context: Context): void {

@@ -53,9 +53,7 @@ export function accountFor(files: NodeFiles): Account {
     paths.find((path) => !canUse(user, path, permission, files));
   const takesLog = auditLog !== null && isLeftByRoot(auditLog, user);
   const log = auditLog === null ? [] : [existsSync(auditLog) && !takesLog ? auditLog : dirname(auditLog)];
-  const unwritable = denied(outputs, "w");
-  const obstacle =
-    denied(inputs, "r") ?? denied(log, "w") ?? denied([data, executable], "x") ?? (uid === 0 ? unwritable : undefined);
+  const obstacle = denied(inputs, "r") ?? denied(log, "w") ?? denied([data, executable], "x") ?? denied(outputs, "w");
   if (obstacle !== undefined && user.name !== "proa")
     throw new ProaError(
       "USAGE",
@@ -68,7 +66,6 @@ export function accountFor(files: NodeFiles): Account {
     warn(`the service runs as root, because the user proa could not use ${obstacle}`);
     return { user: "root", group: null, preparation: ownsAll(0, data) ? [] : [["chown", "-hR", "root:", data]] };
   }
-  if (unwritable !== undefined) warn(`the user ${user.name} cannot create files in ${unwritable}; give it access`);
   const preparation = takesLog ? [["chown", "-h", user.name, auditLog]] : [];
   if (user.name === "proa") preparation.push(createUserCommand, ["chown", "-hR", "proa:", data]);
   else if (!ownsAll(uid, data)) preparation.push(["chown", "-hR", user.name, data]);

@@ -17,7 +17,15 @@ import { canonicalPath, isWithin } from "../../../src/lib/same_file.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { completePaths } from "../../../src/net/tls/files.ts";
 import { readStartRecord, type StartRecord } from "../../../src/server/start_record.ts";
+import { isS3Address } from "../../../src/service/backup/s3_address.ts";
 import { isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
+
+/** What the unit cannot provide for. */
+export interface Risks {
+  /** A path that the service needs, and that the system deletes at a boot or after some days. */
+  readonly volatile: string | null;
+  readonly usesS3: boolean;
+}
 
 interface NextStart {
   readonly record: StartRecord;
@@ -27,17 +35,27 @@ interface NextStart {
 }
 
 /** `data` is the real path of a directory that holds a node. Throws USAGE if the service could not repeat its last start. */
-export async function planService(data: string, context: Context): Promise<ServicePlan & Account> {
+export async function planService(data: string, context: Context): Promise<ServicePlan & Account & Risks> {
   const start = await nextStartOf(data);
   const { record, values, inputs } = start;
   const program = invokedProgram(context);
   const [executable = "", ...scripts] = program.filter((word) => word.startsWith("/"));
   const auditLog = values.auditLog === undefined || isPipe(values.auditLog) ? null : values.auditLog;
   const logDirectories = auditLog === null ? [] : directoriesOf(auditLog);
-  for (const path of logDirectories.filter((each) => !existsSync(each)))
-    warn(`the service cannot create ${path}; create that directory for its user, and restart the service`);
-  for (const path of [data, executable, ...scripts, ...inputs])
-    if (/^\/(?:tmp|run|dev\/shm)\//.test(path)) warn(`${path} may not survive a reboot`);
+  const absent = logDirectories.find((each) => !existsSync(each));
+  if (absent !== undefined)
+    throw new ProaError(
+      "USAGE",
+      `Cannot install a service for ${data}: it could not create ${absent} for its audit log`,
+      {
+        hint: "create that directory for the user of the service, and repeat this command",
+      },
+    );
+  // Secrets are often written to /run at each boot, so the node may read files there.
+  const volatile =
+    [data, executable, ...scripts].find((path) => /^\/(?:tmp|var\/tmp|run|dev\/shm)\//.test(path)) ??
+    inputs.find((path) => /^\/(?:var\/)?tmp\//.test(path)) ??
+    null;
 
   const outside = (paths: readonly string[]): string[] => [...new Set(paths)].filter((path) => !isWithin(path, data));
   const backups = await backupPaths(record.backup_to, data);
@@ -54,6 +72,8 @@ export async function planService(data: string, context: Context): Promise<Servi
   return {
     program,
     data,
+    volatile,
+    usesS3: isS3Address(record.backup_to ?? ""),
     ...accountFor({ data, executable, inputs: [...scripts, ...inputs], auditLog, outputs, mounted }),
     required: outside([executable, ...directories, ...logDirectories]),
     readable,
@@ -113,8 +133,6 @@ async function backupPaths(
   address: string | undefined,
   data: string,
 ): Promise<Readonly<Record<"writable" | "readable" | "exposed" | "available", readonly string[]>>> {
-  if (address?.startsWith("s3:") === true)
-    warn("the service does not inherit variables; add those for S3 backups with: systemctl edit proa");
   if (address?.startsWith("/") !== true) return { writable: [], readable: [], exposed: [], available: [] };
   const path = resolve(address);
   const local = localPartOf(path, data);
