@@ -4,7 +4,7 @@
  */
 import type { z } from "zod";
 import { ambiguityOf, durationMs } from "../lib/duration.ts";
-import { invalidRequestTo } from "../lib/errors.ts";
+import { invalidRequest, invalidRequestTo } from "../lib/errors.ts";
 import { prefixEnd } from "../lib/key_order.ts";
 import { bytesOfJson } from "../lib/key_text.ts";
 import { compareRelations, compareTargets, type KeyRange } from "../wire/mod.ts";
@@ -36,6 +36,7 @@ export const invalidTxn = invalidRequestTo(
 const key = bytes("key");
 const value = bytes("value");
 const range = keyRange();
+const deletedRange = rangeToDelete();
 const lease = positive("lease", "the id of a lease");
 const ifRev = positive("if_rev", "a revision");
 
@@ -43,14 +44,14 @@ const ifRev = positive("if_rev", "a revision");
 export const batchFields = {
   put: { key, value, ifRev, ifAbsent: flag("if_absent", invalidOperation), lease, ttl: duration("ttl") },
   get: { key },
-  del: { key, ifRev, range },
+  del: { key, ifRev, range: deletedRange },
 };
 
 /** The fields that each operation of a transaction accepts besides `op`. */
 export const txnFields = {
   put: { key, value, lease },
   get: { key },
-  del: { key, range },
+  del: { key, range: deletedRange },
   range: { range, limit: limit("limit"), keysOnly: flag("keys_only", invalidTxn) },
 };
 
@@ -131,6 +132,16 @@ function keyRange(): Field<KeyRange | null> {
     return start === null && end === null ? null : { start: start ?? new Uint8Array(), end };
   };
   return { names: namesOf(fields), shape: (parts) => shapeOf(fields, parts), read };
+}
+
+/** Rejects the empty prefix, which an unset variable gives. */
+function rangeToDelete(): Field<KeyRange | null> {
+  const read = (json: JsonObject): KeyRange | null => {
+    if (json["prefix"] !== "" && json["prefix_b64"] !== "") return range.read(json);
+    const hint = 'to delete every key: {"op":"del","start":""}';
+    throw invalidRequest("delete", "the prefix is empty", hint);
+  };
+  return { ...range, read };
 }
 
 function positive(name: string, expected: string): Field<number | null> {

@@ -62,6 +62,26 @@ export function hasMoreValues(text: string, max: number): boolean {
   return false;
 }
 
+/** Whether an object of the JSON `text` has a name twice, so that `value`, its parsed form, has lost a member. */
+export function hasRepeatedName(text: string, value: unknown): boolean {
+  let colons = 0;
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character === '"') at = stringEnd(text, at);
+    else if (character === ":") colons++;
+  }
+  return colons > memberCount(value);
+}
+
+function memberCount(value: unknown): number {
+  if (typeof value !== "object" || value === null) return 0;
+  const isList = Array.isArray(value);
+  const children: readonly unknown[] = isList ? value : Object.values(value);
+  let count = isList ? 0 : children.length;
+  for (const child of children) count += memberCount(child);
+  return count;
+}
+
 /** Skips strings in one step, because they make up most of a long text. */
 function isTooDeep(text: string): boolean {
   if (text.length <= 2 * depthMax) return false;

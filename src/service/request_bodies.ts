@@ -3,7 +3,8 @@ import { InputBudget, type InputHolder } from "../net/http/input_budget.ts";
 import { InputBuffer } from "../net/http/input_buffer.ts";
 import type { ServerRequest } from "../net/http/types.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
-import { readJson, readJsonText } from "../lib/json.ts";
+import { hasRepeatedName, readJsonText } from "../lib/json.ts";
+import { decodeText } from "../lib/text_encoding.ts";
 import type { Clock } from "../store/groups/mod.ts";
 import type { ServiceLimits } from "./limits.ts";
 import { costOf, type Reservation } from "../lib/memory/mod.ts";
@@ -106,13 +107,17 @@ export class BodyReceiver {
 
 /**
  * Parses a received body, or its decoded text, as JSON; undefined if it is text but not JSON. Throws INVALID_REQUEST if
- * it is not text, or is nested too deeply.
+ * it is not text, is nested too deeply, or has a name twice in one object.
  */
 export function jsonOfBody(body: Uint8Array | string, { action, what }: Pick<BodyRequest, "action" | "what">): unknown {
-  const reading = typeof body === "string" ? readJsonText(body) : readJson(body);
-  if (reading.ok) return reading.value;
-  if (reading.cause === "syntax") return undefined; // the caller reports the expected format
-  throw invalidRequest(action, `${what} cannot be read: ${reading.reason}`);
+  const unreadable = (reason: string): ProaError => invalidRequest(action, `${what} cannot be read: ${reason}`);
+  const decoded = typeof body === "string" ? ({ ok: true, text: body } as const) : decodeText(body);
+  if (!decoded.ok) throw unreadable(decoded.reason);
+  const reading = readJsonText(decoded.text);
+  if (!reading.ok && reading.cause === "syntax") return undefined; // the caller reports the expected format
+  if (!reading.ok) throw unreadable(reading.reason);
+  if (hasRepeatedName(decoded.text, reading.value)) throw unreadable("it has a name twice in one object");
+  return reading.value;
 }
 
 /**

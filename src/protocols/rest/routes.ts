@@ -13,14 +13,7 @@ import { batchHandlers } from "./keys/batch_routes.ts";
 import { historyHandlers } from "./keys/history_routes.ts";
 import { kvHandlers } from "./keys/kv_routes.ts";
 import { leaseHandlers } from "./keys/lease_routes.ts";
-import {
-  type Exchange,
-  type Handler,
-  type RequestHeaders,
-  type Route,
-  type RouteMethod,
-  timeoutOf,
-} from "./request/exchange.ts";
+import { type Exchange, type Handler, type Route, type RouteMethod, timeoutOf } from "./request/exchange.ts";
 import { emptyResponse, errorResponse, viewHeaders } from "./request/responses.ts";
 import type { SpaceTarget } from "./spaces/in_space.ts";
 import { relayToHost } from "./spaces/relay.ts";
@@ -118,7 +111,6 @@ export async function serveRoute(exchange: Exchange, route: Route | undefined): 
   const method = methodOf(request);
   const routeMethod = routeMethodOf(route, method);
   if (routeMethod !== undefined) {
-    if (routeMethod.takesId !== true) rejectIdempotencyKey(request.headers, `${method} ${route.path}`);
     const { needs } = routeMethod;
     if (needs !== "nothing") await authorize(exchange, needs);
     const isRemote = routeMethod.needsReplica === true && !context.node.hosts(context.group);
@@ -185,16 +177,6 @@ const anyMethod = "GET, HEAD, PUT, POST, PATCH, DELETE";
 
 function allowHeaderOf({ methods }: Route): string {
   return [...Object.keys(methods), ...(Object.hasOwn(methods, "GET") ? ["HEAD"] : [])].join(", ");
-}
-
-/** Rejects an `Idempotency-Key` that would be ignored, because the client would assume that a retry is safe. */
-function rejectIdempotencyKey(headers: RequestHeaders, subject: string): void {
-  if (!headers.has("idempotency-key")) return;
-  throw invalidRequest(
-    `${subject} with an Idempotency-Key`,
-    "this request does not support the header",
-    "omit it, or write with PUT, DELETE, POST /v1/txn or POST /v1/leases",
-  );
 }
 
 /** The route of a path, or of the rest of the path if it names a space. */

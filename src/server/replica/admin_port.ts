@@ -20,8 +20,6 @@ import type { StateAccess } from "./state_access.ts";
 import { isLoopback } from "../../transport/mod.ts";
 import { chunkedHeaders } from "../../protocols/rest/request/responses.ts";
 import { bindHandlers, type Received } from "../../protocols/rest/request/handlers.ts";
-import { replicaParameterError } from "../../protocols/rest/request/target.ts";
-import { replicaRoutes } from "../../api/routes.ts";
 import { forwardTargetOf } from "../../service/routing/peer_http.ts";
 
 export interface AdminPortOptions {
@@ -59,11 +57,11 @@ export class AdminPort {
       "GET /v1/snapshot": ({ request }, { query }) => this.backup(query.consistency ?? "linearizable", request),
       "GET /v1/hash": ({ request, deadline }, { query: { index } }) => {
         this.checkStateAccess(request);
-        if (index === undefined) throw replicaParameterError("index", replicaRoutes["GET /v1/hash"].query.index);
+        if (index === undefined) throw new ProaError("INVALID_REQUEST", "The parameter index must be an integer");
         return this.options.state.hashAt(index, deadline);
       },
     },
-    { json: (_: Received, value) => this.json(200, value), isReplica: true },
+    (_: Received, value) => this.json(200, value),
   );
 
   constructor(private readonly options: AdminPortOptions) {

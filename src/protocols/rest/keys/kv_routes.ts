@@ -122,6 +122,8 @@ async function deleteKey(
 async function listRange(exchange: Exchange, query: Query<"GET /v1/kv">): Promise<ServerResponse> {
   const range = rangeOf(query, "list") ?? { start: new Uint8Array(0), end: null };
   const { limit = null, keys_only: keysOnly = false, consistency = "linearizable" } = query;
+  if (exchange.request.headers.has("if-match"))
+    throw invalidRequest("list", "a range has no revision to match", "omit If-Match");
   if (query.search !== undefined && query.count === true)
     throw invalidRequest("list", "search and count are mutually exclusive", "count the keys of the pages");
   const at = query.at === undefined ? null : await resolveAt(exchange, query, "revision");

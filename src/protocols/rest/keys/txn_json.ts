@@ -23,6 +23,7 @@ import {
 import { type LazyPage, rangePage } from "./kv_json.ts";
 import {
   comparisonFields,
+  type Fields,
   invalidTxn as invalid,
   type JsonObject,
   namesOf,
@@ -63,11 +64,26 @@ function comparisonOf(json: JsonObject): Comparison {
   if (unknown !== undefined) throw invalid(`a comparison has no field ${JSON.stringify(unknown)}`);
   const subject = comparedOf(key.read(json), range.read(json));
   const mustExist = exists.read(json);
-  if (mustExist !== null) return { ...subject, target: "version", relation: mustExist ? ">" : "=", operand: 0 };
+  if (mustExist !== null) {
+    rejectFields(json, { value, target, is, number }, "exists");
+    return { ...subject, target: "version", relation: mustExist ? ">" : "=", operand: 0 };
+  }
   const relation = is.read(json);
   const compared = target.read(json);
+  if (compared === "value" && json["number"] !== undefined)
+    throw invalid('a comparison with "number" needs a "target" other than value');
   if (compared === "value") return { ...subject, target: compared, relation, operand: value.required(json) };
+  rejectFields(json, { value }, `the target ${compared}`);
   return { ...subject, target: compared, relation, operand: number.read(json) };
+}
+
+/** Rejects the `unused` fields, which the comparison would ignore because of `cause`. */
+function rejectFields(json: JsonObject, unused: Fields, cause: string): void {
+  for (const { names } of Object.values(unused)) {
+    const name = names.find((each) => json[each] !== undefined);
+    if (name === undefined) continue;
+    throw invalid(`a comparison cannot combine ${cause} with ${JSON.stringify(name)}: use two comparisons`);
+  }
 }
 
 /** One key, or each of a range. */

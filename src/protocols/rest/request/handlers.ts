@@ -5,7 +5,7 @@ import { type RouteName, allRoutes, type AnyRouteName } from "../../../api/route
 import { parseQuery } from "./target.ts";
 import type { RequestBody, ResponseBody, PathValue, Query } from "../../../api/types.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
-import type { Exchange, Handler } from "./exchange.ts";
+import type { Exchange, Handler, RequestHeaders } from "./exchange.ts";
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { jsonResponse } from "./responses.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
@@ -37,13 +37,13 @@ type RouteHandlers<Name extends AnyRouteName, E> = {
 
 /** The handlers of a node. See {@link bindHandlers}. */
 export function routeHandlers<Name extends RouteName>(handlers: RouteHandlers<Name, Exchange>): Record<Name, Handler> {
-  return bindHandlers(handlers, { json: ({ context }, value) => jsonResponse(context, { status: 200 }, value) });
+  return bindHandlers(handlers, ({ context }, value) => jsonResponse(context, { status: 200 }, value));
 }
 
 /** Wraps each handler, so that it receives validated input. `json` sends a result that is not a response yet. */
 export function bindHandlers<Name extends AnyRouteName, E extends Received>(
   handlers: RouteHandlers<Name, E>,
-  server: { readonly json: (exchange: E, value: unknown) => ServerResponse; readonly isReplica?: boolean },
+  json: (exchange: E, value: unknown) => ServerResponse,
 ): Record<Name, (exchange: E) => Promise<ServerResponse>> {
   const wrapped = Object.entries(handlers).map(([key, value]) => {
     const name = key as AnyRouteName;
@@ -53,15 +53,42 @@ export function bindHandlers<Name extends AnyRouteName, E extends Received>(
     const placeholderOf = placeholderParser(name);
     const wrapper = async (exchange: E): Promise<ServerResponse> => {
       const { target } = exchange;
-      const query = route.ignoresQuery === true ? {} : parseQuery(target.query, parameters, server);
+      const query = route.ignoresQuery === true ? {} : parseQuery(target.query, parameters);
+      if (route.ignoresQuery !== true) rejectUnusedHeaders(name, route, exchange.request.headers);
+      if (route.body === undefined && exchange.request.body !== null) await rejectBody(name, exchange);
       const hasJson = route.body !== undefined && route.body !== "bytes";
       const body = hasJson ? await receiveJson(name, exchange, query["large"] === true) : undefined;
       const result = await handler(exchange, { name: placeholderOf?.(target.path), query, body });
-      return result instanceof ServerResponse ? result : server.json(exchange, result);
+      return result instanceof ServerResponse ? result : json(exchange, result);
     };
     return [name, wrapper] as const;
   });
   return Object.fromEntries(wrapped) as ReturnType<typeof bindHandlers<Name, E>>;
+}
+
+/** Rejects a header that the route would ignore, because the client would take its write for conditional or repeatable. */
+function rejectUnusedHeaders(name: AnyRouteName, route: RouteDefinition, headers: RequestHeaders): void {
+  if (route.headers?.["If-Match"] === undefined) {
+    // A cache may add If-None-Match to any read. The full response is then correct.
+    const isConditional = headers.has("if-match") || (headers.has("if-none-match") && !name.startsWith("GET"));
+    const hint = "omit If-Match and If-None-Match; they apply to one key of /v1/kv";
+    if (isConditional) throw invalidRequest(name, "this request has no revision to match", hint);
+  }
+  if (headers.has("idempotency-key")) {
+    if (route.takesId === true) return;
+    const hint = "omit it, or write with PUT, DELETE, POST /v1/txn or POST /v1/leases";
+    throw invalidRequest(`${name} with an Idempotency-Key`, "this request does not support the header", hint);
+  }
+  if (headers.has("idempotency-fingerprint"))
+    throw invalidRequest(name, "Idempotency-Fingerprint needs an Idempotency-Key");
+}
+
+/** Rejects the fields of a body that the route would not read. Some HTTP libraries always send `{}` or `null`. */
+async function rejectBody(name: AnyRouteName, { context, request, deadline }: Received): Promise<void> {
+  const bodyRequest = { action: name, what: "the body", bytesMax: context.limits.jsonBytesMax, deadline };
+  const text = new TextDecoder().decode(await context.bodies.receive(request, bodyRequest));
+  if (!["", "{}", "null"].includes(text.trim()))
+    throw invalidRequest(name, "this request takes no body", "omit the body; parameters belong in the query");
 }
 
 /** Reads the placeholder from a path that matches the route. Undefined if the route has none. */

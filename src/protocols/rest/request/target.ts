@@ -2,7 +2,7 @@
  * Parses the path and query of a request as text. `URL` is avoided because it resolves dot segments, which would
  * silently change a key.
  */
-import { ProaError, invalidRequest } from "../../../lib/errors.ts";
+import { type ProaError, invalidRequest } from "../../../lib/errors.ts";
 import { nearest } from "../../../lib/suggestion.ts";
 import type { Parameter } from "../../../api/parameters.ts";
 import { quotedValue } from "../../../lib/secrets.ts";
@@ -27,16 +27,8 @@ export function parseTarget(url: string): Target {
   return { path: target.slice(0, question), query: target.slice(question + 1) };
 }
 
-/**
- * Parses a query. Only the names in `known` are allowed, each at most once.
- *
- * Compatibility (0.3.0): a replica ignores unknown and repeated names, and has its own text for an invalid value.
- */
-export function parseQuery(
-  query: string,
-  known: Readonly<Record<string, Parameter>>,
-  { isReplica = false } = {},
-): Record<string, unknown> {
+/** Parses a query. Only the names in `known` are allowed, each at most once. */
+export function parseQuery(query: string, known: Readonly<Record<string, Parameter>>): Record<string, unknown> {
   const values: Record<string, unknown> = {};
   if (query === "") return values;
   for (const part of withPlainUnreserved(query).split("&")) {
@@ -44,20 +36,14 @@ export function parseQuery(
     const equals = part.indexOf("=");
     const [name, encoded] = equals === -1 ? [part, ""] : [part.slice(0, equals), part.slice(equals + 1)];
     const parameter = Object.hasOwn(known, name) ? known[name] : undefined;
-    if (isReplica && (parameter === undefined || Object.hasOwn(values, name))) continue;
     if (parameter === undefined) throw unknownParameter(name, Object.keys(known));
     const label = `the query parameter ${name}`;
     if (Object.hasOwn(values, name)) throw invalidRequest("read the request", `${label} is given twice`);
     values[name] = parameter.parse(encoded, label);
     if (values[name] !== undefined) continue;
-    if (isReplica) throw replicaParameterError(name, parameter);
     throw invalidRequest("read the request", `${label} is ${quotedValue(encoded)}, not ${parameter.expected}`);
   }
   return values;
-}
-
-export function replicaParameterError(name: string, { expected }: Parameter): ProaError {
-  return new ProaError("INVALID_REQUEST", `The parameter ${name} must be ${expected}`);
 }
 
 /** An escaped letter, digit or `-._~` is the same as the character itself (RFC 3986 §6.2.2.2). */
