@@ -8,14 +8,15 @@ import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import type { WithPrefix } from "../../parser/key_prefix.ts";
 import type { RequestOf } from "../index.ts";
 import { type Change, changeText } from "./changes.ts";
-import { kvCommand } from "./hints.ts";
+import { kvCommand, typedKey, type TypedKeys } from "./hints.ts";
 import { keyOrRange } from "./range.ts";
 import type { Json, QueryInput } from "../../../src/api/types.ts";
 import { rangeHistory, revisionAt } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { successor } from "../../../src/lib/key_order.ts";
+import { compareBytes, prefixEnd, successor } from "../../../src/lib/key_order.ts";
 import { bytesOfJson } from "../../../src/lib/key_text.ts";
 import { assert } from "../../../src/lib/assert.ts";
+import type { KeyRange } from "../../../src/wire/mod.ts";
 import { messageText } from "./writers.ts";
 
 export type HistoryRequest = WithPrefix<RequestOf<"kv history">>;
@@ -51,9 +52,11 @@ export async function printRevisions(
   let count = 0;
   let hasMessages = false;
   for await (const revisions of revisionsOf(request, filters, listing, context)) {
-    const texts = revisions.map((entry) => {
+    const undone: TypedKeys[] = [];
+    for (const entry of revisions) undone.push(await keysOfUndo(entry, request, context));
+    const texts = revisions.map((entry, at) => {
       const span = ["--rev", entry.revision - 1, "--until", entry.revision];
-      const undo = connectedText(kvCommand("revert", request, span), context);
+      const undo = connectedText(kvCommand("revert", undone[at] ?? request, span), context);
       const separator = count++ === 0 ? "" : "\n";
       if (output.mode === "jsonl") return jsonLine({ ...entry, undo });
       if (output.mode === "table")
@@ -84,9 +87,7 @@ async function* revisionsOf(
   listing: Listing,
   context: Context,
 ): AsyncGenerator<readonly Revision[]> {
-  const selected = keyOrRange({ ...request, start: undefined, end: undefined }, "history");
-  assert(selected !== null, "a history was listed without a key or a prefix");
-  const range = "key" in selected ? { start: selected.key, end: successor(selected.key) } : selected;
+  const range = rangeOf(request);
   let cursor: Pick<Page, "below" | "skip"> = {};
   /** A revision that continues on the next page. */
   let open: (Omit<Revision, "events"> & { readonly events: Event[] }) | null = null;
@@ -112,6 +113,49 @@ async function* revisionsOf(
     yield revisions;
     if (left === 0 && (page.more || isCut)) listing.below = revisions.at(-1)?.revision ?? null;
     if (left === 0 || !page.more) return;
+    cursor = { below: page.below, skip: page.skip };
+  }
+}
+
+function rangeOf(request: HistoryRequest): KeyRange {
+  const selected = keyOrRange({ ...request, start: undefined, end: undefined }, "history");
+  assert(selected !== null, "a history was listed without a key or a prefix");
+  return "key" in selected ? { start: selected.key, end: successor(selected.key) } : selected;
+}
+
+/** The undo of an apply covers its keys outside the listing too, or it would leave a mix of two configurations. */
+async function keysOfUndo(entry: Revision, request: HistoryRequest, context: Context): Promise<TypedKeys> {
+  const { start, end } = rangeOf(request);
+  if (entry.deployment !== true || start.length === 0) return request;
+  // The widest folder that the user may read.
+  const folderLengths = [0, ...[...start.keys()].filter((at) => start[at] === 0x2f).map((at) => at + 1)];
+  for (const length of folderLengths) {
+    const keys = await changedKeys(start.subarray(0, length), entry.revision, context);
+    if (keys === null) continue;
+    if (keys.every((key) => compareBytes(key, start) >= 0 && (end === null || compareBytes(key, end) < 0))) break;
+    const shared = start.findIndex((byte, at) => keys.some((key) => key[at] !== byte));
+    const { key: prefix, ...encoding } = typedKey(shared === -1 ? start : start.subarray(0, shared));
+    return { prefix, ...encoding };
+  }
+  return request;
+}
+
+/** The keys under `prefix` that `revision` has changed; null if the user may not read that prefix. */
+async function changedKeys(prefix: Uint8Array, revision: number, context: Context): Promise<Uint8Array[] | null> {
+  const keys: Uint8Array[] = [];
+  for (let cursor: Pick<Page, "below" | "skip"> = { below: revision + 1 }; ;) {
+    const page = await rangeHistory(clientOf(context), {
+      start: prefix,
+      end: prefixEnd(prefix),
+      after: revision - 1,
+      ...cursor,
+    }).catch((error: unknown) => {
+      if (error instanceof ProaError && error.code === "FORBIDDEN") return null;
+      throw error;
+    });
+    if (page === null) return null;
+    for (const { events } of page.revisions) for (const event of events) keys.push(keyOf(event));
+    if (!page.more) return keys;
     cursor = { below: page.below, skip: page.skip };
   }
 }
