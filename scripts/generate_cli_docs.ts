@@ -101,7 +101,7 @@ With \`-q\`, these negative answers print no error. Every other failure, and eve
 | Status | Command | Answer |
 |---|---|---|
 | 5 | \`kv get\`, \`kv history\`, \`kv del\`, \`lease ttl\`, \`lease revoke\`, \`user show\`, \`role show\`, \`space show\`, \`node status\` | it does not exist |
-| 6 | \`kv put\`, \`kv del\`, \`kv txn --must\`, \`lease grant --id\` | the condition is false, or the id is in use |
+| 6 | \`kv put\`, \`kv del\`, \`kv txn\`, \`lease grant --id\` | the condition is false, or the id is in use |
 | 7 | \`kv diff --exit-code\`, \`leader show --check\` | keys differ, or another node leads |`;
 
 const output = `## Output

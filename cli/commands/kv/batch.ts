@@ -11,6 +11,7 @@ import { readLines, type Line } from "../../input/line_reader.ts";
 import { jsonLine, out, stdoutReader } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
 import { deletedRangeOf, deletionBytesOf, warnOfLargeRevision } from "./large_revision.ts";
+import { checkedDeletion } from "./range.ts";
 import { repeatedName } from "../../input/json_names.ts";
 import { batchOperation, resultJson, type BatchResult } from "../../../src/client/keys/batch_operations.ts";
 import type { Client } from "../../../src/client/client.ts";
@@ -48,14 +49,15 @@ export async function batch(request: RequestOf<"kv batch">, context: Context): P
   }
 }
 
-async function runLines({ file, stopOnError }: RequestOf<"kv batch">, tally: Tally, context: Context): Promise<void> {
+async function runLines(request: RequestOf<"kv batch">, tally: Tally, context: Context): Promise<void> {
+  const { file, stopOnError } = request;
   using client = libraryClient(context);
   const isStream = file === "-" && !fstatSync(0).isFile();
   const seen = { closedPipe: false, write: false };
   stdoutReader.onClosed = () => (seen.closedPipe = true);
   for await (const lines of readLines(file)) {
     for (const group of stopOnError ? lines.map((line) => [line]) : [lines]) {
-      for await (const outcomes of run(client, group)) {
+      for await (const outcomes of run(client, group, request)) {
         out(outcomes.map((outcome) => outcomeText(outcome, context)).join(""));
         tally.add(outcomes);
         seen.write ||= outcomes.some(({ isWrite }) => isWrite === true);
@@ -74,10 +76,14 @@ async function runLines({ file, stopOnError }: RequestOf<"kv batch">, tally: Tal
 /**
  * Yields the results of `lines` in order. Consecutive lines of one kind share a frame; later lines wait for that frame.
  */
-async function* run(client: Client, lines: readonly Line[]): AsyncGenerator<readonly Outcome[], void, void> {
+async function* run(
+  client: Client,
+  lines: readonly Line[],
+  request: RequestOf<"kv batch">,
+): AsyncGenerator<readonly Outcome[], void, void> {
   let items: Item[] = [];
   for (const line of lines) {
-    const parsed = parseLine(line);
+    const parsed = parseLine(line, request);
     if (parsed === null) continue;
     if ("operation" in parsed) {
       items.push(parsed);
@@ -121,11 +127,11 @@ function resultOfError(error: unknown): BatchResult {
  * Null for an empty line or a comment. A line that begins with `{` is JSON; others have fields separated by tabs or
  * spaces.
  */
-function parseLine({ number, bytes }: Line): Item | Outcome | null {
+function parseLine({ number, bytes }: Line, request: RequestOf<"kv batch">): Item | Outcome | null {
   const first = bytes.find((byte) => byte !== 0x20 && byte !== 0x09);
   if (first === undefined || first === 0x23) return null;
   try {
-    const fields = first === 0x7b ? jsonOf(bytes) : fieldsOf(bytes);
+    const fields = first === 0x7b ? checkedDeletion(jsonOf(bytes), request) : fieldsOf(bytes);
     return { line: number, operation: batchOperation(fields), fields };
   } catch (error) {
     return {

@@ -40,6 +40,7 @@ export const message = option(
 
 const keyOrRange = optional(text, "one key; omit it for a range");
 const ifRev = option("revision", integer(1), "only if the key was last changed at this revision, else exit 6");
+const allowEmptyDeletion = flag("accept a delete with an empty prefix or start, which covers every key");
 const file = optionOr("path", pathText, "-", "the input file; - is stdin", "f");
 
 const put = command({
@@ -228,6 +229,7 @@ const batch = command({
   options: {
     file,
     stopOnError: flag("run one line at a time, and stop at the first failure"),
+    allowEmptyPrefix: allowEmptyDeletion,
   },
   timeLimit: "step",
   examples: [
@@ -297,10 +299,11 @@ const txn = command({
     "relations are = != < >. Operations: then or else, followed by put KEY VALUE, put-lease ID KEY VALUE, get " +
     "KEY, del KEY, del-prefix PREFIX or range PREFIX. Fields are separated and escaped as in kv batch. The " +
     "input may also be the JSON of POST /v1/txn. Prints then or else, and one line for " +
-    "each operation.",
+    "each operation. Exits with 6 if a comparison fails and there is no else branch.",
   options: {
     file,
-    must: flag("exit with 6 if the else branch ran"),
+    must: flag("exit with 6 also if an else branch ran"),
+    allowEmptyPrefix: allowEmptyDeletion,
     requestId,
   },
   examples: [
@@ -309,7 +312,7 @@ const txn = command({
       description: "takes a lock, or shows its holder",
     },
     {
-      command: `printf 'if missing a\\nthen put a 1\\nthen put "b c" 1\\n' | proa kv txn --must`,
+      command: `printf 'if missing a\\nthen put a 1\\nthen put "b c" 1\\n' | proa kv txn`,
       description: "both keys, or exit 6",
     },
     { command: "proa kv txn -f move.json --json", description: "from a file, with every result" },

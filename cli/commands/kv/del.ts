@@ -22,7 +22,19 @@ export async function del(typed: RequestOf<"kv del">, context: Context): Promise
   const isKey = "key" in target;
   if (!isKey && request.ifRev !== undefined) throw usageError("kv del", "--if-rev is for one key, not for a range");
   rejectEmptyRange(request, "del");
-  if (request.dryRun) return (await import("./del_range.ts")).preview(target, request.ifRev, context);
+  if (request.ifRev !== undefined && request.ignoreMissing)
+    throw usageError("kv del", "--if-rev and --ignore-missing are mutually exclusive");
+  const nothingToDelete = async (revision: number): Promise<ProaError> =>
+    new ProaError(
+      "NOT_FOUND",
+      `Cannot delete ${isKey ? escapeBytes(target.key) : "the range"}: there is nothing to delete`,
+      { hint: await nothingDeletedHint(isKey ? target.key : null, request, context), revision },
+    );
+  if (request.dryRun) {
+    const { deleted, revision } = await (await import("./del_range.ts")).preview(target, request.ifRev, context);
+    if (deleted === 0 && !request.ignoreMissing) throw await nothingToDelete(revision);
+    return;
+  }
   const isEverything = !isKey && target.start.length === 0 && target.end === null;
   if (isEverything && !request.yes) await confirmEveryKey("Delete every key", context);
   const bytesBefore = !isKey && isInteractive(context) ? await spaceBytes(context) : null;
@@ -31,16 +43,7 @@ export async function del(typed: RequestOf<"kv del">, context: Context): Promise
   const deletion = isKey
     ? await callKeyRoute(clientOf(context), "DELETE /v1/kv", input, `delete ${displayKey(target.key)}`)
     : await (await import("./del_range.ts")).deleteRange(target, request, context);
-  if (deletion.deleted === 0 && !request.ignoreMissing) {
-    throw new ProaError(
-      "NOT_FOUND",
-      `Cannot delete ${isKey ? escapeBytes(target.key) : "the range"}: there is nothing to delete`,
-      {
-        hint: await nothingDeletedHint(isKey ? target.key : null, request, context),
-        revision: deletion.revision,
-      },
-    );
-  }
+  if (deletion.deleted === 0 && !request.ignoreMissing) throw await nothingToDelete(deletion.revision);
   const count = isKey && deletion.deleted === 1 ? "" : ` deleted=${deletion.deleted}`;
   const { revision, deleted } = deletion;
   context.output.confirmation(deletion, `ok rev=${revision}${count}`);
@@ -57,11 +60,9 @@ async function nothingDeletedHint(key: Uint8Array | null, request: DelRequest, c
       "a prefix needs no *; to see what it would delete: ",
       kvCommand("del", { prefix: stem, keyEncoding }, ["--dry-run"]),
     ];
+  const options = [...messageOption(request), ...(request.dryRun ? ["--dry-run"] : [])];
   const prefix = key && (await prefixWithKeys(key, { text, keyEncoding }, context));
   return prefix === null
-    ? ["to treat this as success: ", kvCommand("del", request, ["--ignore-missing", ...messageOption(request)])]
-    : [
-        "keys exist under this prefix; to delete them all: ",
-        kvCommand("del", { prefix, keyEncoding }, messageOption(request)),
-      ];
+    ? ["to treat this as success: ", kvCommand("del", request, ["--ignore-missing", ...options])]
+    : ["keys exist under this prefix; to delete them all: ", kvCommand("del", { prefix, keyEncoding }, options)];
 }

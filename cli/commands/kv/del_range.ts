@@ -9,6 +9,7 @@ import { deletionBytesOf, eventBytesOf, warnOfLargeRevision } from "./large_revi
 import { pages } from "./ls.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { callKeyRoute, nextKeyOf } from "../../../src/client/http/kv_requests.ts";
+import { conditionError } from "../../../src/client/keys/batch_operations.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { lockNameOf } from "../../../src/client/leases/lock_entries.ts";
 import { isProtected, keyKindOf } from "../../../src/client/leases/protected_keys.ts";
@@ -54,23 +55,27 @@ export async function deleteRange(range: KeyRange, options: DeleteOptions, conte
   return deletion;
 }
 
-/** Lists the keys that a delete would remove. */
+/** Lists the keys that a delete would remove. Throws PRECONDITION_FAILED unless the key has the revision `ifRev`. */
 export async function preview(target: KeyRange | Pick<Entry, "key">, ifRev: number | undefined, context: Context) {
   const range = "key" in target ? { start: target.key, end: successor(target.key) } : target;
   const keys: Uint8Array[] = [];
-  for await (const { items } of pages({ range, keysOnly: true, consistency: "linearizable" }, context)) {
-    const selected = items.filter((kv) => ifRev === undefined || kv["mod_revision"] === ifRev);
-    const entries = selected.map((kv) => entryOf(kv, Number(kv["lease"])));
+  let [revision, modRevision] = [0, 0];
+  for await (const page of pages({ range, keysOnly: true, consistency: "linearizable" }, context)) {
+    revision ||= page.revision;
+    modRevision ||= Number(page.items[0]?.["mod_revision"] ?? 0);
+    const entries = page.items.map((kv) => entryOf(kv, Number(kv["lease"])));
     const ofEtcd = entries.filter((entry) => range === target && isProtected("del", entry));
     const kept = new Set(await withoutServices(ofEtcd, context));
     for (const entry of entries) if (!kept.has(entry)) keys.push(entry.key);
   }
+  if (ifRev !== undefined && ifRev !== modRevision) throw conditionError("delete", modRevision);
   warnOfLargeRevision(
     keys.reduce((sum, key) => sum + eventBytesOf(key, null), 0),
     context,
   );
   const result = { dry_run: true, deleted: keys.length, keys: keys.map((key) => jsonBytes("key", key)) };
   context.output.result(result, () => `${[`would delete ${keys.length} keys`, ...keys.map(escapeBytes)].join("\n")}\n`);
+  return { deleted: keys.length, revision };
 }
 
 /** Reads the values of sorted `entries`, and returns those of locks. The entries of one name are adjacent, and share a page. */

@@ -32,6 +32,7 @@ export async function get(typed: RequestOf<"kv get">, context: Context): Promise
   const request = keyOrPrefix(typed, "get");
   const { prefix } = request;
   if (prefix !== undefined && request.default !== undefined) throw usageError("kv get", "--default is for one key");
+  if (prefix !== undefined && request.raw) throw usageError("kv get", "--raw is for one key");
   if (prefix !== undefined) return list({ ...prefixListDefaults, ...request }, context);
   if (request.key === undefined) throw usageError("kv get", "specify a key, or --prefix");
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "get" });

@@ -3,6 +3,8 @@ import { parseBound, parseKey, type KeyEncoding } from "../../input/key_encoding
 import { rejectEmptyPrefix } from "../../input/prefix_checks.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { isRecord } from "../../../src/lib/json.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
 
 export interface RangeOptions {
@@ -50,4 +52,20 @@ export function rejectEmptyRange(
   if (bound === undefined || request.allowEmptyPrefix) return;
   const hint = "add --allow-empty-prefix if that is intended";
   throw usageError(`kv ${subcommand}`, `--${bound} is empty, so it does not limit the range`, hint);
+}
+
+/**
+ * An operation of `kv txn` or `kv batch`, as a node accepts it. Throws USAGE for a delete with an empty prefix or start, which an
+ * unset variable gives.
+ */
+export function checkedDeletion(operation: unknown, request: { readonly allowEmptyPrefix: boolean }): unknown {
+  if (!isRecord(operation) || operation["op"] !== "del") return operation;
+  const name = ["prefix", "prefix_b64", "start", "start_b64"].find((each) => operation[each] === "");
+  if (name === undefined) return operation;
+  if (!request.allowEmptyPrefix) {
+    const hint = "add --allow-empty-prefix if that is intended";
+    throw new ProaError("USAGE", `Cannot delete: the ${name} is empty, so it does not limit the range`, { hint });
+  }
+  const isEverything = name.startsWith("prefix") && Object.keys(operation).length === 2;
+  return isEverything ? { op: "del", start: "" } : operation;
 }

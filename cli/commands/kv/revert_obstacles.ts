@@ -49,7 +49,7 @@ export async function reportObstacles(
   }
   if (output.mode !== "table") out(jsonLine({ dry_run: request.dryRun || undefined, ...span, obstacles: listed }));
   const subject = obstacles.length === 1 ? "1 key" : `${obstacles.length} keys`;
-  return new ProaError("PRECONDITION_FAILED", `Cannot revert: ${subject} cannot be restored to revision ${span.from}`, {
+  return new ProaError("PRECONDITION_FAILED", `Cannot revert atomically: ${subject} cannot be reverted`, {
     hint: ["nothing was changed; ", ...remedyOf(obstacles, rejected)],
     applied: "no",
   });

@@ -7,6 +7,7 @@ import { lineWords, type LineWords } from "../../input/line_words.ts";
 import { readText } from "../../input/text_file.ts";
 import type { RequestOf } from "../index.ts";
 import { deletedRangeOf, deletionBytesOf, eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
+import { checkedDeletion } from "./range.ts";
 import { repeatedName } from "../../input/json_names.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
@@ -22,20 +23,35 @@ const bodyBytesMax = 6 * 1024 * 1024;
 
 type Fields = Readonly<Record<string, unknown>>;
 
-export async function txn({ file, must, requestId }: RequestOf<"kv txn">, context: Context): Promise<void> {
+export async function txn(request: RequestOf<"kv txn">, context: Context): Promise<void> {
+  const { file, must, requestId } = request;
   const text = readText(file, { what: "the transaction", bytesMax: bodyBytesMax });
-  const body = (text.trimStart().startsWith("{") ? jsonOf(text) : txnOfLines(text)) as Json<"txn">; // the node checks it
+  const given = text.trimStart().startsWith("{") ? jsonOf(text) : txnOfLines(text);
+  const body = withCheckedDeletions(given, request) as Json<"txn">; // the node checks it
   const outcome = await callKeyRoute(clientOf(context), "POST /v1/txn", { body, requestId }, "run the transaction");
   context.output.result(outcome, () => outcomeText(outcome));
   const { revision } = outcome;
   const operations = (outcome.succeeded ? body.then : body.else) ?? [];
   warnOfLargeRevision(await writtenBytesOf(operations, outcome, context), context);
-  if (!must || outcome.succeeded) return;
+  if (outcome.succeeded) return;
+  if (operations.length === 0)
+    throw new ProaError("PRECONDITION_FAILED", "A comparison failed, so the transaction changed nothing", {
+      hint: "to treat this as success, add an else branch, such as: else get KEY",
+      revision,
+    });
+  if (!must) return;
   throw new ProaError("PRECONDITION_FAILED", "A comparison failed, so the transaction ran its else branch", {
     applied: "yes",
     hint: "omit --must to treat this as success",
     revision,
   });
+}
+
+function withCheckedDeletions(body: unknown, request: RequestOf<"kv txn">): unknown {
+  if (!isRecord(body)) return body;
+  const checked = (branch: unknown): unknown =>
+    Array.isArray(branch) ? branch.map((operation) => checkedDeletion(operation, request)) : branch;
+  return { ...body, then: checked(body["then"]), else: checked(body["else"]) };
 }
 
 /** The size of the watch events of the `operations` that ran. */
@@ -105,6 +121,7 @@ function etcdSyntaxHint(line: string): string {
 function comparisonOf(words: LineWords): Fields {
   const first = words.next();
   if (first === "any" || first === "none") {
+    if (words.isAtEnd) throw new FieldError(`${first} needs a prefix`);
     const prefix = words.next();
     if (!words.isAtEnd) throw new FieldError(`expected only a prefix after ${first}; quote a prefix that has spaces`);
     return { ...bytesField("prefix", prefix), exists: first === "any" };
@@ -129,7 +146,9 @@ function comparisonOf(words: LineWords): Fields {
 function relationOf(target: string, words: LineWords): Fields {
   const relation = words.next();
   const is = relation === "==" ? "=" : relation;
-  if (!relations.includes(is)) throw new FieldError(`${quotedValue(relation)} is not ${relations.join(" or ")}`);
+  // Without a relation, this word is the value.
+  const shown = /^[=<>!~]+$/.test(relation) ? quotedValue(relation) : "the word after the key";
+  if (!relations.includes(is)) throw new FieldError(`${shown} is not ${relations.join(" or ")}`);
   const operand = words.last();
   if (target === "value") return { target, is, ...bytesField("value", operand) };
   return { target, is, number: numberOf(operand, `${target} must be compared with an integer`) };
@@ -137,8 +156,7 @@ function relationOf(target: string, words: LineWords): Fields {
 
 function operationOf(words: LineWords): Fields {
   const op = words.next();
-  if (op === "del-prefix" && words.isAtEnd)
-    throw new FieldError('del-prefix needs a prefix; del-prefix "" deletes every key');
+  if (op === "del-prefix" && words.isAtEnd) throw new FieldError("del-prefix needs a prefix");
   const isLeased = op === "put-lease";
   const lease = isLeased ? words.next() : "";
   const key = words.next();

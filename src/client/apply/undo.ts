@@ -80,7 +80,7 @@ function obstacleError(
   const remedy = obstacles.some(({ outcome }) => outcome === "conflict")
     ? ["to restore the whole earlier state, which also takes back the later changes: ", restore]
     : ["atomic: false reverts the other keys"];
-  return new NotAppliedError("PRECONDITION_FAILED", `Cannot undo: ${problem}`, {
+  return new NotAppliedError("PRECONDITION_FAILED", `Cannot undo atomically: ${problem}`, {
     hint: ["nothing was changed; ", ...remedy],
   });
 }
