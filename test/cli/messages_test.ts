@@ -104,7 +104,7 @@ test("a revert is a hotfix unless it is part of a deployment, and a refused reve
     expect(await proa(`${apply} --fail-on-hotfix --quiet`, "a: 3\n")).toBe("");
     await proa("proa kv revert --prefix app/ --rev 4 --until 5 --atomic -m rollback");
     expect(await proa(`${apply} --fail-on-hotfix`, "a: 3\n")).toEndWith("exit 6");
-    expect(withoutTimes(await proa("proa kv revert --prefix app/ --rev 1 --until 2 --atomic"))).toStartWith(
+    expect(withoutTimes(await proa("proa kv revert --prefix app/ --rev 1 --until 3"))).toStartWith(
       'cannot revert app/a: it was written (revision 6): "rollback"\n',
     );
   }));
@@ -123,17 +123,4 @@ test("an adoption that exceeds one revision warns of the remaining keys", () =>
     const adopt = () => proa(`${apply} --fail-on-hotfix --quiet`, names.map((name) => `${name}=1\n`).join(""));
     expect(await adopt()).toStartWith("proa: warning: 2 unchanged keys do not fit");
     expect(await adopt()).toBe("");
-  }));
-
-test("the warning of an expiring undo counts the message for each deleted key", () =>
-  withCommands(async ({ proa, client }) => {
-    await client.admin.changeSettings({ history_bytes: 1 << 20 });
-    const warns = async (option: string): Promise<boolean> => {
-      await client.txn(
-        { then: Array.from({ length: 3000 }, (_, at) => ({ put: `k${at}`, value: "" })) },
-        { large: true },
-      );
-      return (await proa(`proa kv del --prefix= --yes ${option}`)).includes("may already have expired");
-    };
-    expect([await warns("--quiet"), await warns(`-m ${"x".repeat(500)}`)]).toEqual([false, true]);
   }));

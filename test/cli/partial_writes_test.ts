@@ -55,10 +55,10 @@ test("a denied import reports the keys that it has only deleted", () =>
     const names = ["admin", ...Array.from({ length: 128 }, (_, at) => `app/${100 + at}`)];
     await Promise.all(names.map((name) => root.put(name, "1")));
     expect(
-      await errorOf("kv import - --from yaml --prefix '' --delete --yes", "app/100: 1\nadmin: 1\nb: 1\n"),
+      await errorOf("kv import - --from yaml --prefix '' --delete --allow-empty-prefix", "app/100: 1\nadmin: 1\nb: 1\n"),
     ).toMatchObject(denial("no", /^root can grant/));
     await root.put("app/last", "1");
-    expect(await errorOf("kv import - --from yaml --prefix '' --delete --yes", "app/100: 1\n")).toMatchObject(
+    expect(await errorOf("kv import - --from yaml --prefix '' --delete --allow-empty-prefix", "app/100: 1\n")).toMatchObject(
       denial("unknown", /^some keys may be/),
     );
     expect(await keys()).not.toContain("app/last");
@@ -100,7 +100,7 @@ test("a denied revert reports the keys that it has restored beside the denied ke
     expect(await errorOf(`kv revert --start a --end app/12 --rev ${revision - 1}`)).toMatchObject(
       denial("no", /^root/),
     );
-    expect(await errorOf(`kv revert --prefix a --rev ${revision - 1}`)).toMatchObject(
+    expect(await errorOf(`kv revert --prefix a --rev ${revision - 1} --no-atomic`)).toMatchObject(
       denial("unknown", /^some keys may be reverted already.*role grant.*kv revert/),
     );
     expect(await keys()).toEqual(names.slice(1, 16));
@@ -112,7 +112,7 @@ test("an undo that is denied after its first revision has an unknown outcome", (
     const applied = await writer.apply("app/", { a: "1", b: "1" });
     await asRoot("role grant writing write app/a");
     await asRoot("role revoke writing --prefix app/");
-    expect(await rejection(applied.undo())).toMatchObject({
+    expect(await rejection(applied.undo({ atomic: false }))).toMatchObject({
       name: "UnknownOutcomeError",
       code: "FORBIDDEN",
       applied: "unknown",

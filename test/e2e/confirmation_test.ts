@@ -93,8 +93,8 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
       [false, "exec sh -i", `sh -c '${revoke}; exit'; exit\n`],
       [false, "exec sh -i", `xargs -a /dev/null ${revoke}; exit\n`],
       [true, "exec sh -i", `timeout 60 ${revoke}; exit\n`],
-      [true, "$P del --prefix ''"],
-      [false, "$P del --prefix ''; exit"],
+      [true, "$P del --prefix '' --allow-empty-prefix"],
+      [false, "$P del --prefix '' --allow-empty-prefix; exit"],
       [false, "! $P space rm team && $P space rm team --yes"],
       [true, "$P cluster set 3"],
     ] as const) {
