@@ -4,6 +4,7 @@ import type { ConnectOptions } from "./calls.ts";
 import { givenCredentials, withContext, type Variables } from "./contexts.ts";
 import { splitEndpoints } from "../api/endpoints.ts";
 import { invalidCall } from "./outcomes.ts";
+import { withParentTarget } from "./parent_command.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
 import { contextName } from "./options.ts";
 
@@ -25,15 +26,19 @@ export function optionsFromEnvironment(
   const variable = (name: string): string | undefined => env[`PROA_${name}`]?.trim() || undefined;
   const listed = variable("ENDPOINTS");
   const timeout = variable("TIMEOUT");
+  const target = withParentTarget(
+    { context, endpoints: options.endpoints, ca: options.tls?.ca, space: options.space },
+    env,
+  );
   const given = {
-    endpoints: options.endpoints ?? (listed === undefined ? undefined : splitEndpoints(listed)),
-    ca: options.tls?.ca ?? variable("CA"),
+    endpoints: target.endpoints ?? (listed === undefined ? undefined : splitEndpoints(listed)),
+    ca: target.ca ?? variable("CA"),
     cert: options.tls?.cert ?? variable("CERT"),
     key: options.tls?.key ?? variable("CERT_KEY"),
-    space: options.space ?? variable("SPACE"),
+    space: target.space ?? variable("SPACE"),
     ...(options.credentials ?? givenCredentials(variable("USER"), env)),
   };
-  const settings = withContext(given, { env, name: context });
+  const settings = withContext(given, { env, name: target.context });
   const { endpoints, ca, cert, key, inline, user, password, token, space } = settings;
   const timeoutMs = options.timeoutMs ?? (timeout === undefined ? undefined : durationMs(timeout));
   if (timeoutMs === null)
