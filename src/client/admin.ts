@@ -45,9 +45,12 @@ const fileTaskWaitMs = 5000;
  * need the role root.
  */
 export class Admin {
-  /** Use `Client.admin`. `clientFor` returns a client whose deadline starts now, and which stops at `signal`. */
+  /**
+   * Use `Client.admin`. `clientFor` returns a client whose deadline starts now, and which stops at `signal`. The client for
+   * a backup has a space only if the program has named one.
+   */
   constructor(
-    private readonly clientFor: (options: CallOptions) => HttpClient,
+    private readonly clientFor: (options: CallOptions, purpose?: "backup") => HttpClient,
     private readonly closing?: AbortSignal,
     private readonly platform: Platform = systemPlatform,
     private readonly checkOptions: OptionCheck = optionCheckOf({}),
@@ -146,7 +149,10 @@ export class Admin {
     return this.call("POST /v1/spaces", { body }, `create the space ${space.name}`, options);
   }
 
-  /** Changes the `voters` or the `quota_bytes` of a space. A quota of 0 means no limit. */
+  /**
+   * Changes the `voters` or the `quota_bytes` of a space. A quota of 0 means no limit. Rejects with OUTCOME_UNKNOWN if the
+   * space has not moved within the timeout, unless `wait` is false.
+   */
   async changeSpace(
     name: string,
     change: Omit<Json<"spaceChange">, "voters"> & SpaceVoters,
@@ -239,7 +245,7 @@ export class Admin {
   /** Changes the settings that `body` names, and returns all settings after the change. */
   changeSettings(body: Json<"settingsChange">, options?: CallOptions): Promise<Json<"settings">> {
     // Compatibility (0.3.0): its nodes read fewer spellings, so valid values are sent in the form that nodes show.
-    const values = mapSettings(body, (value, row) => readSetting(value, row, console.warn) ?? undefined);
+    const values = mapSettings(body, (value, row) => readSetting(value, row) ?? undefined);
     return this.call("PATCH /v1/settings", { body: { ...body, ...settingsJson(values) } }, "change settings", options);
   }
 
@@ -282,8 +288,8 @@ export class Admin {
   }
 
   /**
-   * Passes a backup of the whole cluster, or of the client's space if that is not `default`, to `write`. The file is
-   * encrypted if the cluster has `backup_recipients`. The timeout covers the start of the transfer, and each pause in
+   * Passes a backup of the whole cluster to `write`. A client that was given the option `space`, other than `default`,
+   * saves only that space. The file is encrypted if the cluster has `backup_recipients`. The timeout covers the start of the transfer, and each pause in
    * it may last 10 seconds longer. Rejects if the file is truncated. If the call rejects, discard the bytes.
    */
   async saveBackup(
@@ -294,7 +300,7 @@ export class Admin {
     const { downloadBackup } = await loadBackupDownload();
     const missing = await this.send(options, (limits) =>
       downloadBackup(
-        () => this.clientFor(limits),
+        () => this.clientFor(limits, "backup"),
         (bytes) => unlessAborted(Promise.resolve(write(bytes)), limits.signal),
       ),
     );

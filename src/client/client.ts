@@ -88,6 +88,7 @@ import { ClusterChoice } from "./cluster_choice.ts";
 import { HttpClient, type HttpClientOptions } from "./http/client.ts";
 import { revisionAt } from "./http/kv_requests.ts";
 import { type Platform, randomHex } from "../runtime/platform.ts";
+import { backupSpaceOf } from "./inherited_space.ts";
 import { HistoryPin } from "./history_pin.ts";
 import { pageSize } from "../lib/simulation.ts";
 import { TimeBudget } from "../lib/time_budget.ts";
@@ -113,6 +114,8 @@ export class Client {
   readonly admin: Admin;
   /** @internal */
   readonly checkOptions: OptionCheck;
+  /** The name of the space. @internal */
+  readonly space: string;
   private readonly timeoutMs: number;
   private readonly clock: ClientClock;
   private readonly sessions: LeaseSessions;
@@ -136,6 +139,7 @@ export class Client {
     if (addresses.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
+    this.space = options.space ?? "default";
     const { credentials } = options;
     const { authorization, security, clusterId } = authentication ?? {
       authorization: credentials === undefined ? null : authorizationOf(credentials),
@@ -162,7 +166,10 @@ export class Client {
     this.sessions = new LeaseSessions(this, platform, this.timeoutMs, this.router);
     this.lease = new ClientLeases(this.sessions);
     this.polls = new SharedPolls(this.router, this.closing.signal);
-    this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal, platform, this.checkOptions);
+    const backup = { space: backupSpaceOf(options) };
+    const clientFor = (limits: CallOptions, purpose?: "backup"): HttpClient =>
+      this.httpClient(limits, purpose === "backup" ? backup : {});
+    this.admin = new Admin(clientFor, this.closing.signal, platform, this.checkOptions);
     this.starts = new WatchStarts(this, clock);
     this.pipeline = new CallPipeline({
       gate: this.starts,
@@ -521,15 +528,18 @@ export class Client {
   private overHttp<T>(options: CallOptions, read: (http: HttpClient) => Promise<T>): Promise<T> {
     const call = { signal: options.signal, closing: this.closing.signal, operationName: "read" };
     return runOverHttp(call, (signal) =>
-      read(this.httpClient({ timeoutMs: options.timeoutMs, signal }, this.router.endpoint)),
+      read(this.httpClient({ timeoutMs: options.timeoutMs, signal }, { first: this.router.endpoint })),
     );
   }
 
   /** A client whose deadline starts now. `signal` must include the closing of this client. */
-  private httpClient({ timeoutMs = this.timeoutMs, signal }: CallOptions, first?: string): HttpClient {
+  private httpClient(
+    { timeoutMs = this.timeoutMs, signal }: CallOptions,
+    { first, space = this.httpOptions.space }: { readonly first?: string | undefined; readonly space?: string | null },
+  ): HttpClient {
     const endpoints = [...new Set([...(first === undefined ? [] : [first]), ...this.router.endpoints])];
     const deadline = this.clock.now() + checkedTimeout(timeoutMs);
-    return new HttpClient({ ...this.httpOptions, endpoints, deadline, ...(signal && { closing: signal }) });
+    return new HttpClient({ ...this.httpOptions, space, endpoints, deadline, ...(signal && { closing: signal }) });
   }
 }
 
