@@ -1,8 +1,5 @@
 /** The grammar of durations, and their formatter. Every option that takes a duration as text uses this file. */
 
-/** Receives a warning about an ambiguous spelling that was accepted. */
-export type Warn = (warning: string) => void;
-
 /**
  * - `exact`: `90s`, `1500ms`, `2h`, for a value that was configured. Every release can parse it.
  * - `rounded`: `0.41ms`, `2.4s`, `2m14s`, `3h5m`, for a measurement.

@@ -17,9 +17,6 @@ export class InvalidValueError extends Error {
   override readonly name = "InvalidValueError";
 }
 
-/** No parser warns. */
-export function onAmbiguousUnit(_report: (warning: string) => void): void {}
-
 /** Any text. */
 export const text: Parse<string> = (value) => value;
 

@@ -1,7 +1,6 @@
 /** The common headers and the forms of responses. */
 import type { ProaError } from "../../../lib/errors.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
-import type { Warn } from "../../../lib/duration.ts";
 import type { ServerRequest } from "../../../net/http/types.ts";
 import type { ServedGroup } from "../../../service/group.ts";
 import { recordedLineage } from "../../../service/cluster/lineage.ts";
@@ -37,11 +36,6 @@ export function viewHeaders({ node, group, router }: Responder): ResponseHeaders
   };
   if (!node.hosts(group) || node.catchUpOf(group) === "current") headers["x-proa-revision"] = String(revision);
   return headers;
-}
-
-/** No parser warns. */
-export function warnAbout(_exchange: Exchange): Warn {
-  return () => undefined;
 }
 
 export interface ResponseOptions {
