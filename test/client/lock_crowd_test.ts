@@ -17,7 +17,7 @@ async function costOf({ cluster, world }: Scene, work: () => Promise<unknown>) {
   await world.sleep(300); // a new holder begins to watch its key
   const before = { requests: requests(), reads: reads() };
   await work();
-  await world.sleep(100);
+  await world.sleep(200);
   return { requests: requests() - before.requests, reads: reads() - before.reads };
 }
 
@@ -41,7 +41,7 @@ for (const holders of [1, 5])
         costs.push([await costOf(scene, handOver), await costOf(scene, join)]);
       }
       expect(costs[1]).toEqual(costs[0]);
-      expect(costs[0][1].requests).toBe(2); // the grant and the put; the poll stays open
+      expect(costs[0][1].requests).toBe(3); // the grant, the put and the oldest entry; the poll stays open
     }));
 
 test("one revision that frees several places wakes as many waiters, and no more", () =>

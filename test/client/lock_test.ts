@@ -72,6 +72,37 @@ test("a semaphore admits the configured number of holders, and each release admi
     await Promise.all([fourth, fifth].map(async (promise) => (await promise)?.release()));
   }));
 
+test("a client with another number of holders is refused, and leaves the queue", () =>
+  inVirtualTime(async ({ client }) => {
+    const refusals = [
+      [() => client.lock("l"), () => client.lock("l", { holders: 2 })],
+      [() => client.lock("l"), () => client.tryLock("l", { holders: 2 })],
+      [() => client.election("l").campaign("a"), () => client.lock("l", { holders: 3, value: "b" })],
+      [() => client.lock("l", { holders: 2, value: "a" }), () => client.lock("l", { holders: 3 })],
+      [() => client.lock("l", { holders: 2 }), () => client.lock("l")],
+      [() => client.lock("l", { holders: 2 }), () => client.oncePer("l", 60_000, () => expect.unreachable())],
+    ];
+    for (const [hold, ask] of refusals) {
+      await using _held = await hold();
+      const { code, message } = await rejection(ask());
+      expect([code, await queueLength(client, "l")], message).toEqual(["PRECONDITION_FAILED", 1]);
+    }
+  }));
+
+test("a semaphore waits behind an entry that may be exclusive, and behind a waiter with another number", () =>
+  inVirtualTime(async ({ client, world }) => {
+    for (const value of ["", JSON.stringify({ host: "old", pid: 1, holders: 1 })]) {
+      await using _first = await client.lock("l", { holders: 3 });
+      await client.put("/proa/lock/l/1", value);
+      expect(await client.tryLock("l", { holders: 3 })).toBe(null);
+      const waiting = client.lock("l", { holders: 3 });
+      await world.sleep(1000);
+      expect(await isPending(client, waiting)).toBe(true);
+      await client.delete("/proa/lock/l/1");
+      await (await waiting).release();
+    }
+  }));
+
 test("lists holders and waiters, and notifies a waiter of the holder", () =>
   withSingleNode(async ({ client }) => {
     const leader = await client.election("e/1").campaign("10.0.0.7", { ttlMs });

@@ -28,20 +28,22 @@ async function takeTurns(endpoints: readonly string[], name: string): Promise<vo
   const election = own.election(name);
   const leaders = election.observe();
   expect((await leaders.next()).value).toBeNull();
+  // A released client records the number of holders only in a value that describes a process.
+  const valueOf = (at: number) => (at % 3 === 1 ? JSON.stringify({ host: "old", pid: at, holders: 2 }) : `${at}`);
   const locks = [];
   const held = [];
   for (const [at, client] of [own, released, own, own, released, own].entries()) {
-    locks.push(client.lock(name, { holders: 2, value: `${at}` }).then((lock) => held.push(at) && lock));
+    locks.push(client.lock(name, { holders: 2, value: valueOf(at) }).then((lock) => held.push(at) && lock));
     await until(async () => (await own.range({ prefix: `/proa/lock/${name}/` })).items.length > at);
   }
   const stop = new AbortController();
   const announced = { holders: 2, signal: stop.signal, [onQueued]: ({ holders }) => stop.abort(new Error(holders)) };
   const { message } = await rejection(own.lock(name, announced));
-  expect(message).toMatch(/^"0" \(lease \d+\), "1" \(lease \d+\)$/);
+  expect(message).toMatch(/^"0" \(lease \d+\), old \(pid 1\)$/);
   for (const [at, lock] of locks.entries()) {
     await Promise.all(locks.slice(0, at + 2));
     expect(held.toSorted()).toEqual([0, 1, 2, 3, 4, 5].slice(0, at + 2));
-    expect([(await leaders.next()).value.value, (await election.leader()).value]).toEqual([`${at}`, `${at}`]);
+    expect([(await leaders.next()).value.value, (await election.leader()).value]).toEqual([valueOf(at), valueOf(at)]);
     await (await lock).release();
   }
   await leaders.return();

@@ -35,7 +35,7 @@ const lock = command({
     holders: option(
       "number",
       holderCount,
-      "the maximum number of holders; must be the same for all users of the lock",
+      "the maximum number of holders; exits with 6 while the lock is in use with another number",
       {
         short: "n",
         defaultText: "1",

@@ -27,7 +27,10 @@ export const onQueued = Symbol("on queued");
 export interface LockOptions {
   /** How long the lock outlives a holder that vanishes, in milliseconds: at least 1000. Default: 15,000. */
   readonly ttlMs?: number | undefined;
-  /** The maximum number of holders. All clients of the lock must use the same number. Default: 1. */
+  /**
+   * The maximum number of holders. While the lock is in use with another number, the call rejects with
+   * PRECONDITION_FAILED. Default: 1.
+   */
   readonly holders?: number | undefined;
   /** How long to wait for the lock, in milliseconds. Default: no limit, once the cluster has responded. */
   readonly timeoutMs?: number | undefined;
@@ -169,7 +172,8 @@ async function attempt(
       { code: "LOCK_LOST", action: `hold the lock ${name} any longer` },
       pin.add(limit.call),
     );
-    const request = { name, prefix, holders, value, limit, onWaiting, onQueued: options[onQueued] };
+    const isLimitInValue = options.value === undefined && value !== "";
+    const request = { name, prefix, holders, value, isLimitInValue, limit, onWaiting, onQueued: options[onQueued] };
     const entry = new QueueEntry(session, request, sessions);
     const turn = await takeTurn(entry);
     if (turn !== "held" || session.ended.aborted) {

@@ -98,9 +98,25 @@ export function lockOf(name: string, queue: readonly LockKey[], holdersMax?: num
   const common = holdersMax ?? entries.find(({ limit }) => limit !== null)?.limit ?? 1;
   const holders: LockEntry[] = [];
   const waiters: LockEntry[] = [];
-  // Each client compares its position with its own limit, even if the clients disagree.
+  // Clients up to 0.7.0 compare their position with their own limit, even if the clients disagree.
   for (const [at, { entry, limit }] of entries.entries()) (at < (limit ?? common) ? holders : waiters).push(entry);
   return { name, holdersMax: common, holders, waiters };
+}
+
+/**
+ * The key of an entry. An entry whose value does not record the number of holders records it here, so that other clients
+ * can compare it with theirs.
+ */
+export function entryKey(
+  prefix: string,
+  { lease, holders }: { readonly lease: number; readonly holders: number | null },
+): string {
+  return holders === null ? `${prefix}${lease}` : `${prefix}holders-${holders}/${lease}`;
+}
+
+/** The number of holders that an entry allows. Null for the mutex of an etcd client, and for a custom value up to 0.7.0. */
+export function recordedHolders(entry: LockKey): number | null {
+  return readEntry(entry).limit;
 }
 
 /** The name of the lock whose queue contains `key`, or whose prefix it is; null if there is none. */
@@ -157,9 +173,9 @@ function readEntry({ key, value, createRevision, lease }: LockKey): { entry: Loc
     const field = fields?.get(name);
     return typeof field === "string" && field !== "" ? field : null;
   };
-  const positive = (name: string): number | null => {
+  const positive = (name: string, max = timeMax): number | null => {
     const field = fields?.get(name);
-    return typeof field === "number" && Number.isInteger(field) && field > 0 && field <= timeMax ? field : null;
+    return typeof field === "number" && Number.isInteger(field) && field > 0 && field <= max ? field : null;
   };
   const entry = {
     key,
@@ -172,7 +188,8 @@ function readEntry({ key, value, createRevision, lease }: LockKey): { entry: Loc
     since: positive("since"),
     value: fields === null && value !== "" ? value : null,
   };
-  return { entry, limit: positive("holders") };
+  const [, inKey] = /^[^/]+\/holders-(\d+)\/\d+$/.exec(key.slice(lockPrefix.length)) ?? [];
+  return { entry, limit: inKey === undefined ? positive("holders", Number.MAX_SAFE_INTEGER) : Number(inKey) };
 }
 
 /** Null unless `value` describes a client: an object with at least `host` and a numeric `pid`. */

@@ -1,10 +1,14 @@
 /**
  * The queue of a lock: keys under the lock's prefix, ordered by creation, each in a session of its owner. The first keys
  * hold the lock. Every other owner waits until a node reports its turn.
+ *
+ * Owners may disagree about the number of holders. The oldest entry decides, and an owner with another number leaves the
+ * queue. An entry holds the lock only if every older entry has its number. No entry can appear before an existing one, so
+ * one check suffices.
  */
 import { isShortTimeout } from "../call_errors.ts";
 import { abortAt } from "../../lib/deadlines.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import { anySignal } from "../../lib/signals.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
@@ -17,7 +21,7 @@ import { rangeOf } from "../keys/selection.ts";
 import { txnOperation } from "../keys/txn.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { backoffMs } from "../retry.ts";
-import { describeHolders, lockOf, type LockState } from "./lock_entries.ts";
+import { describeHolders, entryKey, lockOf, type LockState, recordedHolders } from "./lock_entries.ts";
 import { lockKeyOf } from "./lock_listing.ts";
 import { type QueueHead, readQueue, readQueueHead } from "./queue_head.ts";
 import { isPassing, type LeaseSession, type LeaseSessions } from "./session.ts";
@@ -29,6 +33,8 @@ export interface LockRequest {
   readonly prefix: string;
   readonly holders: number;
   readonly value: Bytes;
+  /** Whether `value` records `holders`. Otherwise the key does. */
+  readonly isLimitInValue: boolean;
   readonly limit: WaitLimit;
   readonly onWaiting: ((lock: LockState) => void) | undefined;
   readonly onQueued: ((queue: QueueSummary) => void) | undefined;
@@ -52,6 +58,10 @@ const headEntriesMax = 16;
 const refusedPollMs = 1000;
 /** A held entry is watched after this time, so that a lock that is held briefly costs no further request. Milliseconds. */
 const watchDelayMs = 20;
+/** A waiter reads the oldest entry after this time, so that a short wait costs no further request. Milliseconds. */
+const agreementDelayMs = 100;
+/** The most older holders that one request reads. An entry with more reads the whole queue in pages. */
+const predecessorsMax = 256;
 
 /** An entry in the queue of a lock. */
 export class QueueEntry {
@@ -66,7 +76,8 @@ export class QueueEntry {
     private readonly request: LockRequest,
     private readonly sessions: LeaseSessions,
   ) {
-    this.key = `${request.prefix}${session.lease.id}`;
+    const { prefix, holders, isLimitInValue } = request;
+    this.key = entryKey(prefix, { lease: session.lease.id, holders: isLimitInValue ? null : holders });
   }
 
   /** Joins the end of the queue. Returns false if that took so long that the lease has already expired. */
@@ -84,10 +95,14 @@ export class QueueEntry {
     const { key, session } = this;
     const { prefix, holders, value, limit } = this.request;
     const { client } = this.sessions;
-    const read = (countMax?: number) =>
-      readQueue(client, prefix, session.pin.add({ ...limit.call, keysOnly: true }), countMax);
+    const read = (countMax?: number) => readQueue(client, prefix, session.pin.add(limit.call), countMax);
     for (;;) {
       const { queue, revision } = await read(holders);
+      if (!queue.every((item) => this.agreesWith(item))) {
+        const { items } = await readQueueHead(client, { prefix, limit: 1 }, session.pin.add(limit.call));
+        this.requireAgreement(items);
+        return "taken";
+      }
       if (queue.length >= holders) return "taken";
       // Compatibility (0.1.0): its clusters cannot compare a range, and a lock must not raise their feature level.
       if (this.sessions.router.level < featureLevels.ranges) break;
@@ -112,7 +127,9 @@ export class QueueEntry {
     const { clock } = this.sessions;
     const { limit } = this.request;
     const timeout = limit.deadline === Infinity ? null : abortAt(clock, limit.deadline);
-    const { signal, unlink } = anySignal(limit.signal, timeout?.signal, session.ended);
+    const waiting = new AbortController();
+    const { signal, unlink } = anySignal(limit.signal, timeout?.signal, session.ended, waiting.signal);
+    this.checkOldestSoon(signal).catch((error: unknown) => waiting.abort(error));
     try {
       for (let failures = 0; ;) {
         try {
@@ -127,11 +144,13 @@ export class QueueEntry {
       }
     } catch (error) {
       limit.signal?.throwIfAborted();
+      waiting.signal.throwIfAborted();
       if (timeout?.signal.aborted === true) throw await this.timeoutError();
       if (session.ended.aborted) return "lost";
       throw error;
     } finally {
       timeout?.cancel();
+      waiting.abort();
       unlink();
     }
   }
@@ -141,7 +160,44 @@ export class QueueEntry {
     if (!this.isAnnounced) await this.announce(signal);
     const turn = await this.poll(signal).catch(nullIfUnknownToNode);
     if (turn === null) return this.awaitDeletion(signal);
+    if (turn === "held" && !(await this.mayShare(signal))) return this.awaitDeletion(signal);
     return turn === "waiting" ? "taken" : turn;
+  }
+
+  /** Whether the older entries allow this one beside them. An exclusive entry has none at its turn. */
+  private async mayShare(signal: AbortSignal): Promise<boolean> {
+    const { prefix, holders } = this.request;
+    if (holders === 1) return true;
+    const request = { prefix, limit: Math.min(holders, predecessorsMax), before: this.token };
+    const { items, matches } = await readQueueHead(this.sessions.client, request, this.readOptions(signal));
+    return items.length === matches && items.every((item) => this.agreesWith(item));
+  }
+
+  /** Rejects if the oldest entry has another number of holders, so that this client need not wait for its turn to learn that. */
+  private async checkOldestSoon(signal: AbortSignal): Promise<void> {
+    const { clock, client } = this.sessions;
+    await pause(clock, agreementDelayMs, { closing: signal });
+    if (signal.aborted) return;
+    const request = { prefix: this.request.prefix, limit: 1, before: this.token };
+    // The check at the turn keeps the lock safe if this read fails.
+    const head = await readQueueHead(client, request, this.readOptions(signal)).catch(() => null);
+    this.requireAgreement(head?.items ?? []);
+  }
+
+  /** Throws PRECONDITION_FAILED if the first of `oldest` records another number of holders. */
+  private requireAgreement([first]: readonly KeyValue[]): void {
+    const { name, holders } = this.request;
+    const recorded = first === undefined ? null : recordedHolders(lockKeyOf(first));
+    if (recorded === null || recorded === holders) return;
+    const problem = `it is in use with a limit of ${recorded} ${recorded === 1 ? "holder" : "holders"}, not ${holders}`;
+    throw new NotAppliedError("PRECONDITION_FAILED", `Cannot lock ${name}: ${problem}`, {
+      hint: ["give all users of the lock the same number of holders; to see them: ", proa`locks`],
+    });
+  }
+
+  /** An entry that records no number may be exclusive, as the mutex of an etcd client is. */
+  private agreesWith(item: KeyValue): boolean {
+    return (recordedHolders(lockKeyOf(item)) ?? 1) === this.request.holders;
   }
 
   /** Calls `onWaiting` and `onQueued` if the entry must wait. */
@@ -152,6 +208,7 @@ export class QueueEntry {
     const head = onQueued === undefined ? null : await this.readHead(options);
     const all = onWaiting === undefined ? null : await readQueue(client, prefix, options);
     this.isAnnounced = true;
+    this.requireAgreement(head?.items ?? []);
     if (head !== null && head.matches >= holders) onQueued?.(this.summaryOf(head, head.count));
     if (all !== null && this.turnIn(all.queue) === "taken")
       onWaiting?.(lockOf(name, all.queue.map(lockKeyOf), holders));
@@ -176,14 +233,17 @@ export class QueueEntry {
   }
 
   /**
-   * Reads the whole queue. If the lock is taken, returns only after an earlier entry was deleted. Compatibility (0.6.0):
-   * nodes cannot wait for a turn.
+   * Reads the whole queue. If the lock is taken, returns only after an entry was deleted. This is the wait behind an entry
+   * with another number of holders. Compatibility (0.6.0): nodes cannot wait for a turn.
    */
   private async awaitDeletion(signal: AbortSignal): Promise<Turn> {
     const { client } = this.sessions;
     const { prefix, holders } = this.request;
     void this.guard(); // the watch below does not show a loss of the own key
-    const { queue, revision } = await readQueue(client, prefix, { ...this.readOptions(signal), keysOnly: true });
+    const { queue, revision } = await readQueue(client, prefix, {
+      ...this.readOptions(signal),
+      keysOnly: holders === 1,
+    });
     const turn = this.turnIn(queue);
     if (turn !== "taken") return turn;
     // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
@@ -221,7 +281,11 @@ export class QueueEntry {
 
   private turnIn(queue: readonly KeyValue[]): Turn {
     if (!queue.some((item) => this.isOwn(item))) return "lost";
-    return this.predecessorsIn(queue).length < this.request.holders ? "held" : "taken";
+    const predecessors = this.predecessorsIn(queue).toSorted((a, b) => a.createRevision - b.createRevision);
+    this.requireAgreement(predecessors);
+    return predecessors.length < this.request.holders && predecessors.every((item) => this.agreesWith(item))
+      ? "held"
+      : "taken";
   }
 
   private predecessorsIn(queue: readonly KeyValue[]): readonly KeyValue[] {

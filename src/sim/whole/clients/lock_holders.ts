@@ -39,6 +39,19 @@ export function lockQueueIn(store: ReferenceStore, name: string): readonly Found
   return queueIn(store, `/proa/lock/${name}`);
 }
 
+/** The number of holders in the key of an entry. */
+function limitOf({ key }: FoundKey): number {
+  return Number(/\/holders-(\d+)\//.exec(key)?.[1]);
+}
+
+/** The entries that hold the lock: the oldest ones, as long as they agree on the number of holders. */
+function holdersIn(store: ReferenceStore, name: string): readonly FoundKey[] {
+  const queue = lockQueueIn(store, name);
+  const [limit = 0] = queue.map(limitOf);
+  const end = queue.findIndex((entry, at) => at === limit || limitOf(entry) !== limit);
+  return end === -1 ? queue : queue.slice(0, end);
+}
+
 /** Fails if a client still waited long after the first state in which it was its turn. */
 export function checkHandover({ session, startedAt }: Draws, isTurn: (store: ReferenceStore) => boolean): void {
   const { cluster, space } = session;
@@ -57,17 +70,23 @@ export async function holdLock(draw: Draws, { name, holders, tryShare, holdMs }:
   const { reference } = session;
   const own = newValue(draw);
   const value = textOf(valueBytes(own));
-  const heldIn = (store: ReferenceStore) =>
-    lockQueueIn(store, name)
-      .slice(0, holders)
-      .find(({ version }) => matches(own, version));
+  const heldIn = (store: ReferenceStore) => holdersIn(store, name).find(({ version }) => matches(own, version));
+  const others = (store: ReferenceStore) => lockQueueIn(store, name).filter(({ version }) => !matches(own, version));
   const first = reference.position;
   const onWaiting = (state: LockState): void => {
     const isTrue = (store: ReferenceStore): boolean => {
       const entries = entriesIn(store, name);
+      if (lockQueueIn(store, name).some((entry) => limitOf(entry) !== holders))
+        return matches(
+          entries,
+          [...state.holders, ...state.waiters].toSorted((a, b) => a.token - b.token),
+        );
       return matches({ name, holders: entries.slice(0, holders), waiters: entries.slice(holders) }, state);
     };
-    const isWaiter = state.waiters.some((entry) => entry.value === value);
+    const isMixed = reference.states
+      .slice(first)
+      .some((store) => others(store).some((one) => limitOf(one) !== holders));
+    const isWaiter = [...state.waiters, ...(isMixed ? state.holders : [])].some((entry) => entry.value === value);
     check(
       isWaiter && reference.states.slice(first).some(isTrue),
       "U6",
@@ -93,20 +112,22 @@ export async function holdLock(draw: Draws, { name, holders, tryShare, holdMs }:
   checkHandover(draw, (store) => heldIn(store) !== undefined);
   if (lock === null || lock instanceof ProaError) {
     const hasLeft = !lockQueueIn(reference.store, name).some(({ version }) => matches(own, version));
-    const mustLeave = (lock === null || lock.code === "WAIT_TIMEOUT") && cluster.isCalm(session.space);
+    const isRefused = lock?.code === "PRECONDITION_FAILED";
+    const mustLeave = (lock === null || isRefused || lock.code === "WAIT_TIMEOUT") && cluster.isCalm(session.space);
     check(hasLeft || !mustLeave, "U6", () => `${session.name} stays in the queue`);
+    const queues = reference.states.slice(first).map(others);
+    const differs = (entry: FoundKey): boolean => limitOf(entry) !== holders;
+    const wasOtherLimit = queues.some((queue) => queue.slice(0, 1).some(differs));
+    if (isRefused) return check(wasOtherLimit, "U6", () => `${session.name} was refused, but the limits agree`);
     if (lock !== null) throw lock;
-    const others = (store: ReferenceStore) => lockQueueIn(store, name).filter(({ version }) => !matches(own, version));
-    const wasTaken = reference.states.slice(first).some((store) => others(store).length >= holders);
+    const wasTaken = queues.some((queue) => queue.length >= holders || queue.some(differs));
     return check(wasTaken, "U6", () => `${session.name} skipped a free lock`);
   }
   cluster.trace.note(lock.token, () => `${session.name} holds ${lock.key} with the token ${lock.token}`);
   const entry = { key: lock.key, version: { createRevision: lock.token } };
-  const wasItsTurn = reference.states.slice(first).some((store) =>
-    lockQueueIn(store, name)
-      .slice(0, holders)
-      .some((one) => matches(entry, one)),
-  );
+  const wasItsTurn = reference.states
+    .slice(first)
+    .some((store) => holdersIn(store, name).some((one) => matches(entry, one)));
   check(wasItsTurn, "U6", () => `${session.name} got ${lock.key} with the token ${lock.token} out of turn`);
   if (draw.chance(0.3)) cluster.spawn(readQueue(draw, name));
   await hold(draw, holdMs, lock.lost, () => {

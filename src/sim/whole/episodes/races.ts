@@ -30,6 +30,7 @@ export async function raceForLock(stage: Stage): Promise<void> {
   const draw = new Draws(rivals[0]);
   const name = "raced";
   const holders = draw.of([1, 1, 1, 1, 2, 3]);
+  const isDisputed = draw.chance(0.3);
   const observer = new Follower(draw.session, leaderView(draw.session, name));
   if (draw.chance(0.3)) stage.cluster.spawn(observer.run());
   for (const tryShare of [0.9, 0.1]) {
@@ -38,7 +39,7 @@ export async function raceForLock(stage: Stage): Promise<void> {
       calls: holders > 1 || tryShare > 0.5 ? 2 : 1,
       freezeMsMax: 100,
       freezeShare: 0.3,
-      contend: (next) => holdLock(next, contest),
+      contend: (next) => holdLock(next, isDisputed ? { ...contest, holders: next.of([1, 2, 2, 3]) } : contest),
     });
   }
   observer.stop();
