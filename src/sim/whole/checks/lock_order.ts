@@ -3,11 +3,11 @@ import type { Reference } from "../../model/reference.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { check } from "../../run/violation.ts";
 import type { FoundKey } from "../../workload/versions.ts";
-import { lockQueueIn } from "../clients/lock_holders.ts";
+import { limitOf, lockQueueIn } from "../clients/lock_holders.ts";
 
 export interface Contender {
   readonly name: string;
-  /** It may hold the lock while fewer entries than this are older than its own. */
+  /** It may hold the lock while fewer entries than this are older than its own, and all of them share this number. */
   readonly holders: number;
   /** False once it holds the lock, has given up, or is frozen. */
   readonly isWaiting: boolean;
@@ -37,7 +37,7 @@ export class LockOrder {
     const isOwn = (entry: FoundKey): boolean =>
       contender.owns(entry) && (token === undefined || entry.version.createRevision === token);
     const states = this.reference.states.slice(this.firstPosition);
-    return states.findLast((store) => this.queueIn(store).slice(0, places).some(isOwn)) !== undefined;
+    return states.findLast((store) => this.headIn(store, places).some(isOwn)) !== undefined;
   }
 
   /** Older entries never return, so a turn in one state excludes all clients that have arrived later. */
@@ -49,7 +49,7 @@ export class LockOrder {
   /** The token of the contender's entry if it is its turn but it still waits. */
   dueToken(contender: Contender): number | undefined {
     if (!contender.isWaiting) return undefined;
-    const head = this.queueIn(this.reference.store).slice(0, contender.holders);
+    const head = this.headIn(this.reference.store, contender.holders);
     return head.find((entry) => contender.owns(entry))?.version.createRevision;
   }
 
@@ -60,6 +60,13 @@ export class LockOrder {
     const since = this.dueSince.get(token) ?? now;
     this.dueSince.set(token, since);
     check(now - since <= limitMs, "U6", () => `${contender.name} still waits ${now - since} ms after its turn came`);
+  }
+
+  /** The first entries. The places of a semaphore end at an entry of etcd, which is exclusive. */
+  private headIn(store: ReferenceStore, places: number): readonly FoundKey[] {
+    const head = this.queueIn(store).slice(0, places);
+    const end = places === 1 || places === Infinity ? -1 : head.findIndex((entry) => limitOf(entry) !== places);
+    return end === -1 ? head : head.slice(0, end);
   }
 
   private queueIn(store: ReferenceStore): readonly FoundKey[] {

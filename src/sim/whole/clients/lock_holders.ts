@@ -39,8 +39,8 @@ export function lockQueueIn(store: ReferenceStore, name: string): readonly Found
   return queueIn(store, `/proa/lock/${name}`);
 }
 
-/** The number of holders in the key of an entry. */
-function limitOf({ key }: FoundKey): number {
+/** The number of holders in the key of an entry; NaN for the entry of an etcd client. */
+export function limitOf({ key }: FoundKey): number {
   return Number(/\/holders-(\d+)\//.exec(key)?.[1]);
 }
 
