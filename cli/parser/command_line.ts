@@ -355,11 +355,7 @@ function invocationOf(command: Command, parser: CommandUnknownOpts, root: Comman
 
 /** The user may expect such a command to act on the cluster or the space that the option names. */
 function rejectIgnoredGlobals(command: Command, input: Input<ArgumentSpecs, OptionSpecs>, globals: GlobalInput): void {
-  const {
-    path,
-    options,
-    readsConnection = command.runsNode ? ["context", "user"] : (pending[path.join(" ")] ?? []),
-  } = command;
+  const { path, options, readsConnection = [] } = command;
   const reject = (name: string, reason: string): never => {
     const flag = `--${kebabCase(name)}`;
     throw usageError(`${path.join(" ")} with ${flag}`, reason, `omit ${flag}; see ${helpCommand(path)}`);
@@ -371,11 +367,6 @@ function rejectIgnoredGlobals(command: Command, input: Input<ArgumentSpecs, Opti
     if (globals[name] !== undefined && !(name in options) && !readsConnection.includes(name))
       reject(name, "the command connects to no cluster");
 }
-
-const pending: Readonly<Record<string, readonly string[]>> = {
-  "context add": ["endpoints", "context", "ca", "cert", "key", "user"],
-  "cert show": ["context", "cert"],
-};
 
 /** Includes the texts that the group or the root consumed for an option of the same name. */
 function textsOf(parser: CommandUnknownOpts, name: string): readonly string[] {
