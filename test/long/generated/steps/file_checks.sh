@@ -115,7 +115,7 @@ check_access() {
   [[ -z ${access[$2]:-} || ${renewed[$2]:-} ]] || same "the access of $1" "${found[$1]}" "${access[$2]}"
   [ ! -d "$1" ] || mask=02775
   read -r owner mode < <(stat -c '%u:%g 0%a' "${1%/*}")
-  printf -v mode %o $((mode & mask))
+  printf -v mode %o $((mode & mask & ~$(umask)))
   same "the access of the new $1" "$(stat -c '%u:%g %a' "$1")" "$owner $mode"
 }
 
