@@ -106,15 +106,51 @@ test(
     const tryRun = (flags: string, endpoints = cluster.endpoints) =>
       cluster.proa(["run", ...flags.split(" "), "--", "echo", "ran"], { endpoints });
     expect(await tryRun("--register k --timeout 300ms", "127.0.0.1:1")).toMatchObject({ status: 3, stdout: "" });
-    for (const flags of ["--prefix a/ --value v", "--prefix a/ --ttl 5s", "--register k --restart"])
+    for (const flags of [
+      "--prefix a/ --value v",
+      "--prefix a/ --ttl 5s",
+      "--prefix a/ --kill-after 1s",
+      "--register k --restart",
+    ])
       expect([flags, await tryRun(flags)]).toMatchObject([flags, { status: 2, stdout: "" }]);
   }),
 );
 
 test(
-  "a warning that cannot be written, as after a logout, does not end the job",
+  "the program does not start without keys, or with a prefix that covers its neighbours",
+  onCluster(async (cluster) => {
+    await cluster.proa(["kv", "put", "shop/port", "80"]);
+    const tryRun = (flags: string) => cluster.proa(["run", ...flags.split(" "), "--", "sh", "-c", "echo ran $PORT"]);
+    for (const [flags, status, stdout] of [
+      ["--prefix sop/ --prefix none/", 5, ""],
+      ["--prefix sop/ --allow-empty", 0, "ran\n"],
+      ["--prefix shop/ --prefix none/", 0, "ran 80\n"],
+      ["--prefix shop", 2, ""],
+      ["--prefix shop --allow-unseparated-prefix", 0, "ran 80\n"],
+      ["--prefix=", 2, ""],
+    ] as const)
+      expect(await tryRun(flags), flags).toMatchObject({ status, stdout });
+  }),
+);
+
+test(
+  "a program keeps its values while all keys are gone",
+  onCluster(async (cluster) => {
+    await cluster.proa(["kv", "put", "vanishing/n", "1"]);
+    const flags = ["--prefix", "vanishing/", "--restart", "--debounce", "1ms"];
+    using running = start(cluster, ["run", ...flags], 'echo "run $N"; exec sleep 600');
+    await running.printed(/run 1\n/);
+    await cluster.proa(["kv", "del", "vanishing/n"]);
+    await running.printed(/not restarting/);
+    await cluster.proa(["kv", "put", "vanishing/n", "2"]);
+    expect((await running.printed(/run 1\n([^]*)run 2\n/))[1]).not.toMatch(/^run/m);
+  }),
+);
+
+test(
+  "a note that cannot be written, as after a logout, does not end the job",
   onCluster(async ({ endpoints }) => {
-    const line = `${proaBinary()} run --prefix none/ -e ${endpoints} -- echo ran 2>/dev/full`;
+    const line = `${proaBinary()} run --register none --verbose -e ${endpoints} -- echo ran 2>/dev/full`;
     expect(await run("sh", ["-c", line])).toEqual({ status: 0, stdout: "ran\n", stderr: "" });
   }),
 );
@@ -146,7 +182,7 @@ test(
 test(
   "a restart names the child that it waits for",
   onCluster(async (cluster) => {
-    const flags = ["--prefix", "patient/", "--restart", "--debounce", "1ms", "--kill-after", "1d"];
+    const flags = ["--prefix", "patient/", "--allow-empty", "--restart", "--debounce", "1ms", "--kill-after", "1d"];
     using running = start(cluster, ["run", ...flags], "(trap '' TERM; echo on; exec sleep 600) & wait");
     await running.printed(/^on$/m);
     await cluster.proa(["kv", "put", "patient/n", "1"]);

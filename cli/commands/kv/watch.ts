@@ -1,6 +1,7 @@
 /** Implements `proa kv watch`: prints each event or passes it to a command, and records where to resume. */
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
+import { rejectEmptyPrefix, rejectUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { longRunningClient } from "../../client/library.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -35,6 +36,13 @@ export async function watch(typed: RequestOf<"kv watch">, context: Context): Pro
     throw usageError("kv watch", `--write and --${conflict} are mutually exclusive`);
   if (path !== undefined && (key ?? request.prefix) === undefined)
     throw usageError("kv watch", "--write needs a key or --prefix");
+  if (path !== undefined && !("key" in selection)) {
+    const folder = Buffer.from(selection.start ?? []).toString();
+    rejectEmptyPrefix("kv watch", folder, request);
+    rejectUnseparatedPrefix("kv watch", folder, request);
+  }
+  if (request.retryPause !== undefined && request.retries === 0)
+    throw usageError("kv watch", "--retry-pause needs --retries");
   for (const [name, file] of Object.entries({ write: path, cursor: request.cursor })) {
     // Such a path leads to the target of a redirection, which would be replaced. Here - is an ordinary file name.
     if (
@@ -87,7 +95,7 @@ function noteStart(from: number, cursor: Cursor | null, context: Context): void 
 }
 
 async function handlerOf(
-  { exec, retries, retryPause, write }: WatchRequest,
+  { exec, retries, retryPause = 1000, write }: WatchRequest,
   context: Context,
   timeout: AbortSignal | undefined,
 ): Promise<EventHandler | null> {

@@ -2,6 +2,7 @@
 import { command, flag, option, optional, optionOr } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
+import { allowEmptyPrefix, allowUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, duration, integer, text } from "../../parser/values.ts";
 
@@ -36,7 +37,9 @@ export const watchCommand = command({
     write: option("path", pathText, "keep this file, or with --prefix this directory, current"),
     exec: option("command", text, "run this for each event instead of printing it; with --write, after files change"),
     retries: optionOr("number", integer(0), "0", "with --exec: how often to retry a failed command"),
-    retryPause: optionOr("duration", duration, "1s", "with --retries: how long to wait before each try"),
+    retryPause: option("duration", duration, "with --retries: how long to wait before each try", { defaultText: "1s" }),
+    allowEmptyPrefix,
+    allowUnseparatedPrefix,
     keyEncoding,
   },
   timeLimit: "own",

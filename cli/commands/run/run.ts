@@ -12,6 +12,7 @@ import type { RequestOf } from "../index.ts";
 import { HistoryPin } from "../../../src/client/history_pin.ts";
 import { mirror } from "../../../src/client/watch/mirror.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { rejectEmptyPrefix, rejectUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Registration } from "../../../src/client/leases/registration.ts";
@@ -28,6 +29,9 @@ type Variables = Readonly<Record<string, string>>;
 /** Systems limit the size of all variables together; macOS has the lowest limit, 1 MiB with the arguments. */
 const environmentBytesMax = 768 * 1024;
 
+const debounceMsDefault = 250;
+const killAfterMsDefault = 10_000;
+
 /** Ends the process as the program has ended. */
 export async function runWithKeys(request: RunRequest, context: Context): Promise<never> {
   const prefixes = checkedPrefixes(request);
@@ -38,22 +42,22 @@ export async function runWithKeys(request: RunRequest, context: Context): Promis
     prefixes.map(async (prefix) => {
       const pin = new HistoryPin();
       const states = statesOfOwnCluster(() => mirror(client, prefix, undefined, pin), context);
-      const items = (await states.next()).value ?? [];
-      if (items.length === 0) context.output.note(`proa: warning: there are no keys under ${prefix}`);
-      return { prefix, states, items };
+      return { prefix, states, items: (await states.next()).value ?? [] };
     }),
   );
   const current = (): Variables => {
     const all = sources.flatMap(({ items, prefix }) => [...variablesOf(items, prefix, request)]);
+    if (all.length === 0 && prefixes.length > 0 && !request.allowEmpty) throw noKeysError(prefixes, context);
     if (Buffer.byteLength(all.join()) <= environmentBytesMax) return Object.fromEntries(all);
     throw new ProaError("TOO_LARGE", `The environment variables exceed ${environmentBytesMax} bytes`);
   };
   const program = new Program(request, current, supervisor, context);
+  // One of several prefixes is often an optional layer, such as the overrides of one host.
+  for (const { prefix, items } of sources)
+    if (items.length === 0 && !request.allowEmpty) context.output.note(`proa: no keys under ${escapeText(prefix)}`);
+  const { debounce: delayMs = debounceMsDefault } = request;
   // A short --debounce asks for prompt restarts, so it also shortens the pause that ends a burst.
-  const pacer = new ChangePacer(systemClock, {
-    delayMs: request.debounce,
-    gapMs: Math.min(2 * request.debounce, burstGapMs),
-  });
+  const pacer = new ChangePacer(systemClock, { delayMs, gapMs: Math.min(2 * delayMs, burstGapMs) });
   const follow = async (source: (typeof sources)[number]): Promise<void> => {
     for await (source.items of source.states) pacer.onChange();
   };
@@ -63,6 +67,13 @@ export async function runWithKeys(request: RunRequest, context: Context): Promis
   const registration = await register(request, { client, supervisor }, context);
   if (!request.restart && registration === null) client.close();
   return supervisor.exit(await program.run().finally(() => unregister(registration, context)));
+}
+
+function noKeysError(prefixes: readonly string[], { globals }: Context): ProaError {
+  const place = `${prefixes.map((prefix) => escapeText(prefix)).join(" or ")} in the space ${globals.space ?? "default"}`;
+  return new ProaError("NOT_FOUND", `Cannot start the program: there are no keys under ${place}`, {
+    hint: "check the prefix and the space; if the program needs no keys, add --allow-empty",
+  });
 }
 
 /** Null without --register. */
@@ -98,9 +109,16 @@ function checkedPrefixes(request: RunRequest): readonly string[] {
   if (/\W/.test(envPrefix)) throw usageError("run", "--env-prefix may have only letters, digits and _");
   if (key === undefined && (request.value ?? request.ttl) !== undefined)
     throw usageError("run", "--value and --ttl need --register");
+  if (!request.restart && (request.debounce ?? request.killAfter) !== undefined)
+    throw usageError("run", "--debounce and --kill-after need --restart");
   const needsPrefix = key === undefined || request.restart || request.keepCase || envPrefix !== "";
-  if ((prefix.length > 0 || !needsPrefix) && prefix.every((each) => typeof each === "string")) return prefix;
-  throw usageError("run", prefix.length > 0 ? "--prefix needs a prefix" : "--prefix is missing", hint);
+  if (prefix.length === 0 && needsPrefix) throw usageError("run", "--prefix is missing", hint);
+  return prefix.map((each) => {
+    if (typeof each !== "string") throw usageError("run", "--prefix needs a prefix", hint);
+    rejectEmptyPrefix("run", each, request);
+    rejectUnseparatedPrefix("run", each, request);
+    return each;
+  });
 }
 
 class Program {
@@ -161,7 +179,7 @@ class Program {
   }
 
   private terminate(): void {
-    this.supervisor.end({ killAt: performance.now() + this.request.killAfter });
+    this.supervisor.end({ killAt: performance.now() + (this.request.killAfter ?? killAfterMsDefault) });
   }
 }
 

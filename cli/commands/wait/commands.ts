@@ -1,5 +1,6 @@
 /** `proa wait`: blocks a script until a cluster condition holds. */
 import { keyEncoding } from "../../input/key_encoding.ts";
+import { allowEmptyPrefix } from "../../input/prefix_checks.ts";
 import { command, flag, option, optional, required } from "../../parser/command.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { integer, memberList, text } from "../../parser/values.ts";
@@ -65,6 +66,7 @@ const key = command({
     gone: flag("until the key does not exist, or the prefix has no keys"),
     prefix: prefixOption("wait for keys with this prefix; without a value, the key argument is the prefix"),
     count: option("number", integer(1), "with --prefix: until there are at least this many keys", { defaultText: "1" }),
+    allowEmptyPrefix,
     keyEncoding,
   },
   examples: [

@@ -15,6 +15,7 @@ import { requestOf } from "../../../src/api/build_request.ts";
 import { securityOf } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
+import { rejectEmptyPrefix } from "../../input/prefix_checks.ts";
 import { warn } from "../../output/output.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import { parseBound, parseKey } from "../../input/key_encoding.ts";
@@ -80,6 +81,7 @@ export async function waitForMembers({ ids: wanted }: RequestOf<"wait members">,
 
 export async function waitForKey(typed: RequestOf<"wait key">, context: Context): Promise<void> {
   const { key, prefix, value, count, gone, keyEncoding: encoding } = keyOrPrefix(typed, "key", "wait");
+  rejectEmptyPrefix("wait key", prefix, typed);
   const notText = { action: "read --value", hint: "only text can be compared" };
   const condition = {
     key: key === undefined ? key : parseKey({ text: key, encoding, verb: "watch" }),
