@@ -47,6 +47,10 @@ test("GET /v1/snapshot includes spaces hosted on any node, and lists spaces with
     expect((await download("/v1/spaces/default/snapshot")).contents).toEqual([{}, null]);
     const timeout = { "x-proa-timeout-ms": "2000" };
     expect((await download("/v1/snapshot?consistency=stale", timeout)).contents).toEqual(contents);
+    const ofPython = { ...timeout, connection: "close", "user-agent": "Python-urllib/3.13" };
+    expect((await download("/v1/snapshot?consistency=stale", ofPython)).contents).toEqual(contents);
+    const ofOlderCommand = { ...ofPython, "user-agent": "Bun/1.5.0" };
+    expect((await download("/v1/snapshot?consistency=stale", ofOlderCommand)).contents).toEqual([{}, "far,near"]);
 
     await cluster.isolate(3);
     await world.sleep(5000); // nodes 1 and 2 elect leaders where they can

@@ -21,10 +21,14 @@ async function send(exchange: Exchange, query: Query<"GET /v1/snapshot">): Promi
   const { context, request, target } = exchange;
   const { consistency = "linearizable", encryption } = query;
   const namesSpace = parseTarget(request.url).path !== target.path;
-  const snapshot = await (namesSpace ? openSnapshot : openBackup)(exchange, consistency);
+  // `proa backup save` sends these two with its request for each space. It needs the plain data, and encrypts it itself.
+  const needsPlain =
+    query.consistency !== undefined &&
+    request.headers.has("x-proa-timeout-ms") &&
+    (namesSpace || hasHeadersOfCommand(exchange));
+  const snapshot = await (namesSpace || needsPlain ? openSnapshot : openBackup)(exchange, consistency);
   const recipients = encryption === "none" ? [] : recipientsIn(context.node.records);
-  // `proa backup save` sends this combination. It verifies the plain data, and learns from this error that it must encrypt.
-  if (recipients.length > 0 && query.consistency !== undefined && request.headers.has("x-proa-timeout-ms")) {
+  if (needsPlain && recipients.length > 0) {
     snapshot.close();
     throw new ProaError(
       "INVALID_REQUEST",
@@ -35,7 +39,8 @@ async function send(exchange: Exchange, query: Query<"GET /v1/snapshot">): Promi
       },
     );
   }
-  const missing = "missing" in snapshot ? snapshot.missing.map(({ space }) => space) : [];
+  const omitted = namesSpace ? [] : context.node.spaces.list.map(({ name }) => name);
+  const missing = "missing" in snapshot ? snapshot.missing.map(({ space }) => space) : omitted;
   const appendsDigest = request.headers.get(appendDigestHeader) === "sha256";
   const headers = {
     ...viewHeaders(context),
@@ -55,6 +60,14 @@ async function send(exchange: Exchange, query: Query<"GET /v1/snapshot">): Promi
     if ("missing" in snapshot) rejectNewlyMissing(snapshot, missing.length);
   };
   return new ServerResponse(appendsDigest ? withDigest(file, confirm) : file, { status: 200, headers });
+}
+
+/**
+ * Commands up to 0.7.0 request `default` by the path of the whole cluster, and cannot read a whole backup. Their HTTP
+ * client closes each connection and has no name of its own, unlike curl, browsers and the `fetch` of any runtime.
+ */
+function hasHeadersOfCommand({ request: { headers } }: Exchange): boolean {
+  return headers.get("connection") === "close" && /^(?:Bun\/|Deno\/|$)/.test(headers.get("user-agent") ?? "");
 }
 
 /** Appends a digest of `file`, unless `confirm` throws. A client can check it without the key of an encrypted file. */
