@@ -58,9 +58,13 @@ export class DirectoryTarget implements BackupTarget {
     });
   }
 
-  write(name: string, chunks: AsyncIterable<Uint8Array>, onConsumed?: (chunk: Uint8Array) => void): Promise<void> {
+  async write(
+    name: string,
+    chunks: AsyncIterable<Uint8Array>,
+    onConsumed?: (chunk: Uint8Array) => void,
+  ): Promise<void> {
     const options = { isInternal: true, isSecret: true };
-    return this.inSandbox(() => streamToFile(this.addressOf(name), this.whileRoomIsLeft(chunks, onConsumed), options));
+    await this.inSandbox(() => streamToFile(this.addressOf(name), this.whileRoomIsLeft(chunks, onConsumed), options));
   }
 
   async *read(name: string): AsyncIterable<Uint8Array> {
