@@ -1,8 +1,11 @@
 /** Reads who has last written a key, and whether that write was part of a deployment. */
+import { ProaError } from "../lib/errors.ts";
+import { compareBytes } from "../lib/key_order.ts";
 import { displayKey } from "../lib/key_text.ts";
 import { keyBytesMax, type LastWrite, readLastWriteResponse, writeLastWriteQuery } from "../wire/mod.ts";
 import { withUpgradeError } from "./annotations.ts";
 import type { CallOptions, OperationRunner, ReadOptions } from "./calls.ts";
+import { getOperation } from "./keys/operations.ts";
 import type { Operation } from "./operation.ts";
 
 export type LastWriteOptions = CallOptions & Pick<ReadOptions, "revision">;
@@ -10,25 +13,72 @@ export type LastWriteOptions = CallOptions & Pick<ReadOptions, "revision">;
 const concurrentQueriesMax = 1024;
 /** The usual size of a response. Bytes. */
 const responseBytes = 256;
+/** The most writes outside of deployments that can cancel each other out. Each costs a round trip. */
+const undoneWritesMax = 64;
 
-/** The items whose keys were last written outside of a deployment. Rejects with UPGRADE_NEEDED below the feature level. */
-export async function withHotfix<Item extends { readonly key: Uint8Array }>(
+/**
+ * The items whose keys were last written outside of a deployment, and differ from what the last deployment left. Rejects
+ * with UPGRADE_NEEDED below the feature level.
+ */
+export function withHotfix<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
   options: LastWriteOptions,
 ): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
-  const read = async (item: Item) => ({ item, write: await lastWriteOf(store, item.key, options) });
+  return withLastWrite(store, items, options, async (write, key) => {
+    return isUndeployed(write) && !(await isUndone(store, { key, write }, options));
+  });
+}
+
+/** The items whose last write satisfies `isWanted`. Rejects with UPGRADE_NEEDED below the feature level. */
+export async function withLastWrite<Item extends { readonly key: Uint8Array }>(
+  store: OperationRunner,
+  items: readonly Item[],
+  options: LastWriteOptions,
+  isWanted: (write: LastWrite, key: Uint8Array) => boolean | Promise<boolean>,
+): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
+  const read = async (item: Item) => {
+    const write = await lastWriteOf(store, item.key, options);
+    return (await isWanted(write, item.key)) ? { item, write } : null;
+  };
   const found = [];
   // The first key goes alone, because a rejected batch is repeated key by key.
   for (let start = 0, end = 1; start < items.length; start = end, end += concurrentQueriesMax) {
-    for (const one of await Promise.all(items.slice(start, end).map(read))) if (isHotfix(one.write)) found.push(one);
+    for (const one of await Promise.all(items.slice(start, end).map(read))) if (one !== null) found.push(one);
   }
   return found;
 }
 
-/** A key with a lease was never part of a deployment, so neither its expiry nor its delete is a hotfix. */
-function isHotfix({ modRevision, lease, annotation }: LastWrite): boolean {
+/** A key with a lease was never part of a deployment, so neither its expiry nor its delete counts. */
+export function isUndeployed({ modRevision, lease, annotation }: LastWrite): boolean {
   return modRevision !== 0 && lease === 0 && annotation?.isDeployment !== true;
+}
+
+/**
+ * Whether `write` has left its key as the last deployment did. A key that no deployment has written was left missing.
+ * False if the history no longer reaches back to that deployment.
+ */
+async function isUndone(
+  store: OperationRunner,
+  { key, write }: { readonly key: Uint8Array; readonly write: LastWrite },
+  options: CallOptions,
+): Promise<boolean> {
+  const valueAt = async (revision: number): Promise<Uint8Array> =>
+    (await store.run(getOperation(key, { consistency: "linearizable", revision }), options))?.value ?? new Uint8Array();
+  try {
+    for (let later = write, count = 0; count < undoneWritesMax; count++) {
+      const revision = later.modRevision - 1;
+      const earlier = await lastWriteOf(store, key, { ...options, revision });
+      if (earlier.modRevision === 0) return write.isDelete;
+      later = earlier;
+      if (earlier.annotation?.isDeployment !== true) continue;
+      if (earlier.isDelete || write.isDelete) return earlier.isDelete === write.isDelete;
+      return compareBytes(await valueAt(revision), await valueAt(write.modRevision)) === 0;
+    }
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
+  }
+  return false;
 }
 
 function lastWriteOf(store: OperationRunner, key: Uint8Array, options: LastWriteOptions): Promise<LastWrite> {

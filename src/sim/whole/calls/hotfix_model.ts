@@ -3,6 +3,7 @@ import { matches } from "../../checks/matches.ts";
 import type { RecordedTimes } from "../../checks/recorded_times.ts";
 import type { Change } from "../../model/reference_history.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
+import { compareValues } from "../../workload/versions.ts";
 import { messageOf } from "./expectations.ts";
 
 /** The states between which a call has read the last write of a key. */
@@ -24,10 +25,24 @@ export function possibleHotfixes(
   return [initial, ...later].flatMap((change) => {
     if (change === undefined || change.annotation?.isDeployment === true) return [null];
     if ((change.version ?? change.previous)?.lease !== 0) return [null];
-    if (change.version !== null || change.revision > last.compactedRevision) return [change];
     // A compaction erases a delete.
-    return change.revision <= first.compactedRevision ? [null] : [change, null];
+    if (change.version === null && change.revision <= first.compactedRevision) return [null];
+    const history = changes.filter(({ revision }) => revision <= change.revision);
+    const deployedAt = history.findLastIndex(({ annotation }) => annotation?.isDeployment === true);
+    const since = history.slice(deployedAt + 1);
+    const isUndone = haveSameValue(history[deployedAt]?.version ?? null, change.version);
+    if (since.length <= undoneWritesMax && since.every(({ revision }) => revision > last.compactedRevision))
+      return [isUndone ? null : change];
+    // The history may end before the deployment, or at an erased delete.
+    return isUndone || change.version === null ? [change, null] : [change];
   });
+}
+
+/** The apply looks this far back for the last deployment. */
+const undoneWritesMax = 64;
+
+function haveSameValue(one: Change["version"], other: Change["version"]): boolean {
+  return one === null || other === null ? one === other : compareValues(one, other) === 0;
 }
 
 /** How an apply reports a hotfix or a conflict. The time of a compacted revision may be unknown. */
