@@ -22,7 +22,6 @@ import { classifyFetchFailure, isClientCertificateAlert } from "../../src/runtim
 import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
 import { prefixEnd, nextStart } from "../../src/lib/key_order.ts";
 import { sleep } from "../../src/lib/sleep.ts";
-import type { KeyRange } from "../../src/wire/mod.ts";
 import { pagesOf } from "../../src/lib/pages.ts";
 
 /** Keys per page. Even with 1 MiB values, a page stays below the client's message limit. */
@@ -67,12 +66,6 @@ export class EtcdSource implements Source {
     const start = prefix === null || prefix.length === 0 ? Uint8Array.of(0) : prefix;
     const end = prefix === null ? Uint8Array.of(0) : (prefixEnd(prefix) ?? Uint8Array.of(0));
     return new EtcdSource(await clientFor(address), address, start, end);
-  }
-
-  /** The range of keys to import. */
-  get bounds(): KeyRange {
-    const { start, end } = this;
-    return { start, end: end.length === 1 && end[0] === 0 ? null : end };
   }
 
   async *pairs(): AsyncGenerator<readonly Pair[], void, void> {

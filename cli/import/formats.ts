@@ -15,6 +15,8 @@ export interface Source {
   readonly notes?: readonly string[];
   /** The names whose value is null, which give no key. Complete once all pairs have been read. */
   readonly nulls?: readonly string[];
+  /** Those of `nulls` that are not written as a null, but have no value at all. */
+  readonly blanks?: readonly string[] | undefined;
   /** See `Layer.paths`. Complete after all pairs were read. */
   readonly paths?: ReadonlyMap<string, string> | undefined;
   /** The files and subdirectories of a directory that are not read. */

@@ -337,10 +337,11 @@ const consulFields = "key value flags lockindex createindex modifyindex session 
 function consulPair(entry: Fields, line: number): Pair {
   const value = Object.fromEntries(Object.entries(entry).map(([name, field]) => [name.toLowerCase(), field]));
   rejectUnknownFields(value, consulFields, line);
-  const { key, flags } = value;
+  const { key, flags, session } = value;
   if (typeof key !== "string") throw badLine(line, "it has no key");
   const pair = pairOf({ key, value: "" }, line); // rejects a key that is not a string
   const command = { ...pair.command, value: base64Field(value, "value", line) };
+  if (typeof session === "string" && session !== "") return { line, command, dropped: "leased_key" };
   return { line, command, dropped: Number(flags ?? 0) === 0 ? null : "flags" };
 }
 

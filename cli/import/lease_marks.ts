@@ -1,5 +1,5 @@
 /**
- * Marks the keys that are named by their lease in the formats that cannot hold a lease, so that an import skips those keys.
+ * Marks the keys with a lease in the formats that cannot hold a lease, so that an import skips those keys.
  * A mark does not change the data that another program reads from the export.
  */
 import type { Pair } from "./pair.ts";
@@ -17,9 +17,15 @@ export function markComment(name: Uint8Array): string {
   return `${commentStart}${percentEncode(name)}\n`;
 }
 
-/** JSON has no comments, so the last digit of the lease ID is written as an escape, which no serializer does by itself. */
-export function markedJsonName(id: string): string {
-  return `${id.slice(0, -1)}\\u00${Buffer.from(id.slice(-1)).toString("hex")}`;
+/**
+ * JSON has no comments, so the last ASCII letter or digit of the name is written as an escape, which no serializer does by
+ * itself. Returns the name without its quotes; null if it has no such character.
+ */
+export function markedJsonName(name: string): string | null {
+  const at = name.search(/[A-Za-z\d][^A-Za-z\d]*$/);
+  if (at === -1) return null;
+  const written = (text: string): string => JSON.stringify(text).slice(1, -1);
+  return `${written(name.slice(0, at))}\\u00${name.charCodeAt(at).toString(16)}${written(name.slice(at + 1))}`;
 }
 
 /** The marks of one input. */
@@ -35,13 +41,14 @@ export class LeaseMarks {
 
   /** `text` must be valid JSON. */
   readJson(text: string): this {
-    if (!/\\u00[36]\d"/.test(text)) return this;
+    if (!/\\u00[3-7]/.test(text)) return this;
     visitNames(text, 1, ({ path, written }) => {
-      if (/^-?[\da-f]+\\u00(?:3\d|6[1-6])$/.test(written)) this.names.add(percentEncode(Buffer.from(path.join("/"))));
+      if (written.includes("\\") && written === markedJsonName(path.at(-1) ?? ""))
+        this.names.add(percentEncode(Buffer.from(path.join("/"))));
     });
     return this;
   }
 
   readonly apply = (pair: Pair): Pair =>
-    this.names.size > 0 && this.names.has(percentEncode(pair.command.key)) ? { ...pair, dropped: "lock" } : pair;
+    this.names.size > 0 && this.names.has(percentEncode(pair.command.key)) ? { ...pair, dropped: "leased_key" } : pair;
 }

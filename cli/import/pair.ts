@@ -3,18 +3,15 @@ import { escapeControls } from "../output/escape.ts";
 import { putCommandOf } from "../../src/client/keys/batch_operations.ts";
 import { isProtected } from "../../src/client/leases/protected_keys.ts";
 import { type Hint, proa, ProaError } from "../../src/lib/errors.ts";
-import { keyText, type PutCommand } from "../../src/wire/mod.ts";
-import { warn } from "../output/output.ts";
+import type { PutCommand } from "../../src/wire/mod.ts";
 import { quotedValue, withoutCredentials } from "../../src/lib/secrets.ts";
 
 export interface Pair {
   /** The line on which it begins, from 1; 0 if the format has no line for it. */
   readonly line: number;
   readonly command: PutCommand;
-  /** An attribute of the key in the file that cannot be carried over. The key of a lock is dropped as a whole. */
-  readonly dropped: "lease" | "flags" | "lock" | null;
-  /** Set if the dropped lease satisfies {@link endsInLeaseId}. */
-  readonly endsInLease?: boolean;
+  /** What is not carried over from the source: the key's lease or flags, or the whole key, because it is a lock's or has a lease. */
+  readonly dropped: "lease" | "flags" | "lock" | "leased_key" | null;
   /** Set if the value `{}` stands for a mapping without members, which merges with the mapping of another layer. */
   readonly isEmptyMapping?: boolean;
 }
@@ -59,24 +56,18 @@ export function pairOf(fields: Fields, line: number): Pair {
     if (put[name] === undefined && put[`${name}_b64`] === undefined)
       throw badLine(line, `it has neither ${name} nor ${name}_b64`);
   }
-  return leasedPair(commandOf(put, line), { line, lease: typeof lease === "number" ? lease : 0 });
+  return leasedPair(commandOf(put, line), { line, lease: Number(lease) || 0 });
 }
 
 /** The pair for a key that has `lease` in its source; 0 is none. */
 export function leasedPair(command: PutCommand, { line, lease }: Readonly<Record<"line" | "lease", number>>): Pair {
   const isLock = isProtected("import", { key: command.key, lease });
-  if (isLock || lease === 0) return { line, command, dropped: isLock ? "lock" : null };
-  return { line, command, dropped: "lease", endsInLease: endsInLeaseId(command.key, lease) };
-}
-
-/** Unlike `isNamedByLease`, it accepts an ID that is short enough to match by chance. */
-export function endsInLeaseId(key: Uint8Array, lease: number): boolean {
-  return /\/0*(-?[\da-f]+)$/.exec(keyText(key.subarray(-18)))?.[1] === lease.toString(16);
+  return { line, command, dropped: isLock ? "lock" : lease === 0 || command.ttlMs !== undefined ? null : "leased_key" };
 }
 
 function commandOf(put: Fields, line: number): PutCommand {
   try {
-    return putCommandOf(put, warn);
+    return putCommandOf(put);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     const errorOf = (problem: string): ProaError =>

@@ -82,8 +82,8 @@ async function documentSource(
   from: DocumentFormat | "sections",
   options: DocumentOptions,
 ): Promise<Source> {
-  const { form, pairs, nulls, paths, notes = [], partial = null } = await readDocument(chunks, from, options);
-  return { form, titleLines: 0, notes, nulls, paths, partial, pairs: () => [pairs] };
+  const { form, pairs, nulls, blanks, paths, notes = [], partial = null } = await readDocument(chunks, from, options);
+  return { form, titleLines: 0, notes, nulls, blanks, paths, partial, pairs: () => [pairs] };
 }
 
 function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): Source {

@@ -13,10 +13,15 @@ export class Literal {
   constructor(readonly text: string) {}
 }
 
+/** Stands for a value that is left out, as an unset variable leaves it in a template. It is read as a null. */
+export const blank = Symbol("blank");
+
 /** The keys of a document, and the names of those that were skipped because their value is null. */
 export interface FlatDocument {
   readonly pairs: Pair[];
   readonly nulls: string[];
+  /** See `Source.blanks`. */
+  readonly blanks?: string[];
   /** See `Layer.paths`. */
   readonly paths?: Map<string, string>;
   /** Tells the user how ambiguous input was interpreted. */
@@ -42,14 +47,16 @@ export function flatten(document: unknown, lines: DocumentLines): FlatDocument {
     checkExpandedBytes(bytes);
   });
   const paths = new Map<string, string>();
-  const result: FlatDocument = { pairs: [], nulls: [], paths };
+  const blanks: string[] = [];
+  const result: FlatDocument = { pairs: [], nulls: [], blanks, paths };
   const seen = new Set<string>();
   visitLeaves(members, nesting, (leaf) => {
     const { key, value } = leaf;
     if (seen.has(key)) throw badLine(lines.lineOf(key), `two entries give the key ${JSON.stringify(key)}`);
     seen.add(key);
     addPath(paths, leaf);
-    if (value === null) result.nulls.push(key);
+    if (value === blank) blanks.push(key);
+    if (value === null || value === blank) result.nulls.push(key);
     else {
       const pair = locatedPair(leafFields(key, value), () => lines.lineOf(key));
       result.pairs.push(membersOf(value, 0) === null ? pair : { ...pair, isEmptyMapping: true });
@@ -100,7 +107,7 @@ function jsonOf(value: unknown, depth: number): string {
     return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${jsonOf(member, depth + 1)}`).join(",")}}`;
   if (Array.isArray(value)) return `[${value.map((element) => jsonOf(element, depth + 1)).join(",")}]`;
   if (value instanceof Uint8Array) throw badDocument("a list cannot hold binary data");
-  if (!(value instanceof Literal)) return JSON.stringify(value);
+  if (!(value instanceof Literal)) return JSON.stringify(value === blank ? null : value);
   if (/^(?:true|false)$/i.test(value.text)) return value.text.toLowerCase();
   return /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(value.text) ? value.text : JSON.stringify(value.text);
 }

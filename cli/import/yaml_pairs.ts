@@ -11,11 +11,12 @@ import {
   type Node,
   type YAMLError,
   type Alias,
+  Scalar,
 } from "yaml";
 import { LineNotes } from "./line_notes.ts";
 import { splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, QuotingError, shortList } from "./pair.ts";
-import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
+import { badDocument, blank, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
 import { checkYamlSize } from "./yaml_size.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 
@@ -43,7 +44,9 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   if (wrapped === null) return { ...flatten(tree, { first, lineOf }), notes };
   const { records, nulls } = splitNulls(wrapped);
   const pairs = records.map((record) => locatedPair(record, () => lineOf(`data/${String(record["key"])}`)));
-  return { pairs, nulls, partial: wrappedGap(object, first) };
+  const blanks = nulls.length === 0 ? [] : (flatten(tree, { first, lineOf }).blanks ?? []);
+  const blankNames = new Set(blanks.map((path) => path.split("/").at(-1)));
+  return { pairs, nulls, blanks: nulls.filter((name) => blankNames.has(name)), partial: wrappedGap(object, first) };
 }
 
 const quoteHint = "put single quotes around a value with special characters";
@@ -180,7 +183,8 @@ function keepLiterals(document: Document, lineAt: (offset?: number) => number): 
       if (map.tag === "tag:yaml.org,2002:set")
         throw badLine(lineAt(map.range?.[0]), "sets are not supported", "use a list");
       const names = new Set<string | undefined>();
-      for (const { key } of map.items) {
+      for (const item of map.items) {
+        const { key } = item;
         if (!isScalar(key))
           throw badLine(
             lineAt(map.range?.[0]),
@@ -191,6 +195,7 @@ function keepLiterals(document: Document, lineAt: (offset?: number) => number): 
         if (names.has(key.source))
           throw badLine(lineAt(key.range?.[0]), `the name ${JSON.stringify(key.source)} appears twice`);
         names.add(key.source);
+        item.value ??= new Scalar(null); // {name} has no node for its value
       }
     },
     Scalar(position, scalar) {
@@ -198,6 +203,7 @@ function keepLiterals(document: Document, lineAt: (offset?: number) => number): 
       const isConverted = typeof value === "number" || typeof value === "boolean" || value instanceof Date;
       if (position === "key" && typeof value !== "symbol") scalar.value = source;
       else if (isConverted) scalar.value = new Literal(source);
+      else if (value === null && source === "" && scalar.tag === undefined) scalar.value = blank;
     },
   });
 }

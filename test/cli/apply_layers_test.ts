@@ -45,21 +45,28 @@ test("arguments and a repeated -f merge their inputs into one revision", () =>
       "+ app/db/host\n+ app/db/password\n+ app/db2\n+ app/hosts\nadded 4, changed 0, deleted 0 rev=2\n",
     );
     expect(await apply("-f defaults.yaml -f prod.yaml --file - ", files["secrets.json"])).toBe("no changes rev=2\n");
-    expect(await merge("defaults.yaml prod.yaml tree")).toBe('db/host=db3 db/port=5432 db2=x hosts=["c"]');
+    expect(await merge("defaults.yaml prod.yaml - tree", "db: {password: null}")).toBe(
+      'db/host=db3 db/port=5432 db2=x hosts=["c"]',
+    );
+  }));
+
+test("a blank value of a layer deletes no stored key, but may stand in for the value of a later layer", () =>
+  withFiles(async ({ apply, merge }) => {
+    await apply("defaults.yaml secrets.json");
+    expect(await merge("defaults.yaml prod.yaml")).toMatch(/defaults.yaml: .*blank: app\/db\/password\n.*exit 6$/s);
+    expect(await merge("defaults.yaml - secrets.json", "db:\n")).toMatch(/stdin: .*blank: app\/db\/host\n.*exit 6$/s);
+    expect(await merge("- tree", "db:\nx: 1")).toBe("db/host=db3 x=1");
   }));
 
 test("the JSON plan names the source of changed, unchanged and removed keys", () =>
   withFiles(async ({ proa, apply }) => {
     await apply("defaults.yaml");
     await proa("proa put app/stale 1");
-    const output = await apply("defaults.yaml prod.yaml - --dry-run --json", "key,value\ndb/password,x\n");
-    const [warning, plan] = output
-      .trim()
-      .split("\n")
-      .map((line) => JSON.parse(line));
-    expect(warning.warning).toBe(
-      "prod.yaml: these keys would be deleted, because the input has null for them: app/cache/size",
+    const output = await apply(
+      "defaults.yaml prod.yaml - --dry-run --no-fail-on-hotfix --json",
+      "key,value\ndb/password,x\n",
     );
+    const plan = JSON.parse(output);
     const lines = (list) => list.map((item) => Object.values(item).map(String).join(" "));
     expect(lines(plan.inputs)).toEqual(["defaults.yaml yaml", "prod.yaml yaml", "- csv"]);
     expect(lines(plan.changes)).toEqual([

@@ -34,7 +34,8 @@ test("a plan hides values and reports drift, and its apply prints an undo of one
     expect(await proa(`${apply} --dry-run --exit-code`)).toBe("no changes rev=3\n");
     expect(JSON.parse(await proa(`${apply} --json`))).not.toHaveProperty("undo");
     expect(await proa(undo)).toBe("restored 2 keys, deleted 1 rev=4\n");
-    expect(JSON.parse(await proa(`${apply} --json`))).toEqual({
+    expect(await proa(apply)).toEndWith("exit 6");
+    expect(JSON.parse(await proa(`${apply} --no-fail-on-hotfix --json`))).toEqual({
       ...{ dry_run: false, from: "yaml", revision: 5, added: 1, changed: 1, deleted: 1, unchanged: 1, skipped: [] },
       changes: [
         { type: "changed", key: "app/db/host", source: "app.yaml" },
@@ -86,7 +87,7 @@ const inputs: Record<string, string | Uint8Array> = {
   "a.properties": "a.b = 1\\\n  2\n",
   "sheet.csv": "Prices\n\nkey;value;if_absent\nseed;new;true\nfresh;007;true\n",
   "lock.jsonl":
-    '{"key":"a","value":"1","lease":5}\n{"key":"e/694d7c8f1a2b3c4d","value":"","lease":7587857847432395853}\n',
+    '{"key":"a","value":"1","lease":5}\n{"key":"b","value":"1"}\n{"key":"e/694d7c8f1a2b3c4d","value":"","lease":7587857847432395853}\n',
   "nested.json": '{"db":{"port":1}}',
   "merge.yaml": "a: 1\n<<<<<<< HEAD\nb: 2\n=======\nb: 3\n>>>>>>> main\n",
   "cut.json": '{"a":"1","b":',
@@ -102,7 +103,7 @@ test("each input gives the keys or the refusal of kv import", () =>
     const refused: string[] = [];
     for (const name of [...Object.keys(inputs), "config"]) {
       const outcomeOf = async (verb: string, flags: string): Promise<readonly string[]> => {
-        await proa("proa kv apply - --prefix app/ -q", "seed: old\nstale: 1\n");
+        await proa("proa kv apply - --prefix app/ -q --no-fail-on-hotfix", "seed: old\nstale: 1\n");
         const output = await proa(`proa kv ${verb} ${name} --prefix app/ ${flags}`);
         const error = /proa: error: .*exit \d+$/s.exec(output)?.[0].replaceAll("kv apply", "kv import");
         return [name, error, await proa("proa ls --values")];
@@ -114,29 +115,71 @@ test("each input gives the keys or the refusal of kv import", () =>
     expect(refused).toEqual(["nested.json", "merge.yaml", "cut.json", "cut.jsonl", "long.env"]);
   }));
 
-test("an empty input or prefix is refused, and a prefix that shrinks is reported even with --quiet", () =>
-  withCommands(async ({ node, proa }) => {
+test("an empty input or prefix is refused, also with --yes", () =>
+  withCommands(async ({ proa }) => {
     await proa("proa kv apply - --prefix app/", "a: 1\nb: 2\nc: 3\n");
     const refusals = [
       ...["", "# only a comment\n", "a:\n", "{}"].map((input) => ["--prefix app/", input, "has no keys"]),
       ["--prefix ''", "a: 1", "the prefix is empty"],
-      ["--prefix app", "a: 1", "would delete keys such as app2/a"],
+      ["--prefix app", "a: 1", "also covers keys such as app2/a"],
       ["", "a: 1", "--prefix is required"],
       ["--prefix app/ --exit-code", "a: 1", "needs --dry-run"],
       ["--prefix app/", "key,value,ttl\na,1,30s\n", "app/a has a ttl"],
     ];
     for (const [flags, input, reason] of refusals)
-      expect(await proa(`proa kv apply - ${flags}`, input)).toMatch(new RegExp(`${reason}.*exit 2$`, "s"));
-    expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\n")).toBe(
-      "proa: warning: the number of keys has fallen from 3 to 1; if the input was incomplete, " +
-        `undo: proa kv revert --prefix app/ --rev 2 --until 3 ${targetFlags}\n`,
-    );
+      expect(await proa(`proa kv apply - ${flags} --yes`, input)).toMatch(new RegExp(`${reason}.*exit 2$`, "s"));
+  }));
+
+test("a hotfix fails an apply and its plan with 6, a drift check with 7, and the hint overwrites it", () =>
+  withCommands(async ({ node, proa }) => {
+    const apply = (flags: string) => proa(`proa kv apply - --prefix app/ ${flags}`, "a: 1\nb: 2\n");
+    await proa("proa kv apply - --prefix app/", "a: 1\nb: 1\n");
+    await node.client.put("app/a", "hot", { message: "INC-7" });
+    for (const flags of ["", "-q", "--yes", "--json", "--dry-run", "--if-rev 3 --fail-on-hotfix"])
+      expect([flags, await apply(flags)]).toEqual([flags, expect.stringMatching(/^(?=.*INC-7).*--if-rev 3.*exit 6$/s)]);
+    expect(await apply("--dry-run")).toContain("~ app/a\n~ app/b\n");
+    expect(await apply("--dry-run --exit-code")).toEndWith("exit 7");
+    expect(await apply("--fail-on-hotfix --no-fail-on-hotfix")).toEndWith("exit 2");
+    expect(await apply("--if-rev 3")).toMatch(/^hotfix: app\/a was written.*changed 2, deleted 0 rev=4\n/s);
+  }));
+
+test("a key with a lease or a false if_rev fails an apply", () =>
+  withCommands(async ({ node, proa }) => {
+    await proa("proa kv apply - --prefix app/", "a: 1\n");
     await node.client.put("app/held", "1", { ttlMs: 600_000 });
-    expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\nheld: 2\n")).toEndWith("have a lease: app/held\n");
-    expect(await proa("proa kv apply - --prefix app/ --dry-run --exit-code", "a: 1\nheld: 2\n")).toEndWith("exit 7");
-    const conditional = await proa("proa kv apply - --prefix app/ -q", "key,value,if_rev\na,2,9\n");
-    expect(conditional).toEndWith("their if_rev does not hold: app/a\n");
-    expect(await proa("proa kv apply - --prefix app/ --yes", "")).toContain("added 0, changed 0, deleted 1 rev=5\n");
+    for (const [input, reason] of [
+      ["a: 2\nheld: 2\n", "with a lease.*: app/held"],
+      ["key,value,if_rev\na,2,9\nb,1,\n", "if_rev .*: app/a"],
+    ]) {
+      const apply = (flags: string) => proa(`proa kv apply - --prefix app/ ${flags}`, input);
+      for (const flags of ["-q", "--dry-run", "--if-rev 3"])
+        expect(await apply(flags)).toMatch(new RegExp(`${reason}.*exit 6$`, "s"));
+      expect(await apply("--dry-run --exit-code")).toEndWith("exit 7");
+    }
+    expect(await node.client.revision()).toBe(3);
+  }));
+
+test("a false if_rev fails an import, unless the key has the value", () =>
+  withCommands(async ({ node, proa }) => {
+    await node.client.put("app/a", "1");
+    for (const flags of ["", "--delete", "--dry-run"]) {
+      const run = (value: number) => proa(`proa kv import --prefix app/ ${flags}`, `key,value,if_rev\na,${value},9\n`);
+      expect(await run(2)).toMatch(/if_rev .*: app\/a.*exit 6$/s);
+      expect(await run(1)).not.toContain("exit");
+    }
+  }));
+
+test("a truncated input fails an apply, an import with --delete, and their plans", () =>
+  withCommands(async ({ proa }) => {
+    const settings = (count: number): string => Array.from({ length: count }, (_, at) => `K${at}=1\n`).join("");
+    for (const line of ["proa kv apply - --prefix a/", "proa kv import --delete --prefix b/"]) {
+      await proa(line, settings(40));
+      for (const flags of ["", "--yes", "--dry-run", "--allow-empty-input"])
+        expect(await proa(`${line} ${flags}`, settings(3))).toMatch(/37 of 40 keys.*--allow-shrink.*exit 6$/s);
+      expect(await proa(line, settings(20))).toContain("deleted 20");
+      expect(await proa(`${line} --allow-shrink`, settings(7))).toContain("deleted 13");
+      expect(await proa(`${line} --allow-empty-input`, "")).toContain("deleted 7");
+    }
   }));
 
 test("the hint of each guard names an option that lifts only that guard", () =>
@@ -144,7 +187,7 @@ test("the hint of each guard names an option that lifts only that guard", () =>
     const optionFor = async (line: string, input: string) => /hint: .*add (--[a-z-]+)/.exec(await proa(line, input))[1];
     for (const [verb, prefixes] of [
       ["apply -", ["''", "app"]],
-      ["import --delete", ["app"]],
+      ["import --delete", ["''", "app"]],
     ] as const) {
       for (const prefix of prefixes) {
         const line = `proa kv ${verb} --prefix ${prefix}`;
@@ -158,31 +201,44 @@ test("the hint of each guard names an option that lifts only that guard", () =>
       }
     }
     expect(await proa("proa kv apply - --prefix '' --allow-unseparated-prefix", "a: 1\n")).toEndWith("exit 2");
-    expect(await proa("proa kv apply - --prefix '' --yes", "")).toStartWith("no changes");
+    expect(await proa("proa kv apply - --prefix '' --yes", "")).toEndWith("exit 2");
+    for (const prefix of ["''", "app"])
+      expect(await proa(`proa kv import --prefix ${prefix} -y`, "a: 1")).toEndWith("exit 2");
   }));
 
-test("a null or a skipped file is called skipped only if no key is deleted for it", () =>
+test("a written null deletes a key, and is called skipped only if it deletes none", () =>
+  withCommands(async ({ node, proa, save }) => {
+    save("app.yaml", "host: db1\npassword: null\npool: ~\nunset:\nlist: [{a: }]\n");
+    save("app.json", '{"host":"db1","password":null,"pool":null,"unset":null,"list":[{"a":null}]}');
+    for (const line of ["apply app.yaml", "apply app.json", "import app.yaml --delete"]) {
+      await node.client.apply("app/", { host: "db1", password: "1", pool: { size: 1 } });
+      expect(await proa(`proa kv ${line} --prefix app/`)).toMatch(/^(?!.*warning).*skipped 1 null values: unset\n/s);
+      expect(await proa("proa ls --values")).toBe('app/host\tdb1\napp/list\t[{"a":null}]\n');
+    }
+    expect(await proa("proa kv import app.yaml --prefix app/")).toStartWith("skipped 3 null values");
+  }));
+
+test("a blank value or a skipped file deletes no key", () =>
   withCommands(async ({ node, proa, save, cwd }) => {
-    save("app.yaml", "host: db1\npassword:\npool:\nunset:\n");
-    save("app.json", '{"host":"db1","password":null,"pool":null,"unset":null}');
+    const { revision } = await node.client.apply("app/", { host: "db1", pw: "1", db: { pw: "1" }, ".git/HEAD": "1" });
     mkdirSync(join(cwd, "tree/.git"), { recursive: true });
     save("tree/host", "db1");
-    for (const line of ["apply app.yaml", "apply app.json", "import app.yaml --delete"]) {
-      for (const key of ["host", "password", "pool/size"]) await node.client.put(`app/${key}`, "db1");
-      const run = (flags: string): Promise<string> => proa(`proa kv ${line} --prefix app/ ${flags}`);
-      const reason = "deleted, because the input has null for them: app/password, app/pool/size";
-      expect(await run("--dry-run --json")).toContain(`{"warning":"these keys would be ${reason}"}`);
-      const output = await run("");
-      expect(output).toContain(`proa: warning: these keys were ${reason}\n`);
-      expect(output).toContain("skipped 1 null values: unset\n");
+    for (const verb of ["apply", "apply --dry-run", "import --delete", "import --delete --dry-run"]) {
+      for (const [input, key] of [
+        ["host: db1\npw:\n", "pw"],
+        ["host: db1\ndb:\n  pw: # secret\n", "db/pw"],
+        ["host: db1\ndb:\n", "db/pw"],
+        ["host: db1\ndb: {pw}\n", "db/pw"],
+        ["host: db1\nold: &unset\npw: *unset\n", "pw"],
+        ["apiVersion: v1\nkind: Secret\nstringData:\n  host: db1\n  pw:\n", "pw"],
+      ])
+        expect(await proa(`proa kv ${verb} - --prefix app/`, input)).toMatch(
+          new RegExp(`are blank: app/${key}\n.*exit 6$`, "s"),
+        );
+      expect(await proa(`proa kv ${verb} tree --prefix app/`)).toMatch(/their files: app\/.git\/HEAD\n.*exit 6$/s);
     }
-    await node.client.put("app/password", "1");
-    expect(await proa("proa kv import app.yaml --prefix app/")).toStartWith("skipped 3 null values");
-    expect(await proa("proa kv apply tree --prefix app/")).toStartWith("skipped .git\n");
-    await node.client.put("app/.git/HEAD", "1");
-    expect(await proa("proa kv apply tree --prefix app/")).toStartWith(
-      "proa: warning: these keys were deleted, because proa does not read their files: app/.git/HEAD\n",
-    );
+    expect(await node.client.revision()).toBe(revision);
+    expect(await proa("proa kv apply tree --prefix new/")).toStartWith("skipped .git\n");
   }));
 
 test("an error of the input quotes a value only with --values", () =>
@@ -195,19 +251,11 @@ test("an error of the input quotes a value only with --values", () =>
     }
   }));
 
-test("an apply warns if its undo exceeds one request", () =>
+test("an undo that exceeds one revision changes nothing, unless it is told to take several", () =>
   withCommands(async ({ node, proa }) => {
     for (const name of ["a", "b"]) await node.client.put(`app/${name}`, "x".repeat(4_000_000), { large: true });
-    expect(await proa("proa kv apply - --prefix app/ -q", "a: 1\nb: 1\n")).toContain("an undo takes several revisions");
-    const undo = "proa kv revert --prefix app/ --rev 3 --until 4";
-    expect(await proa(`${undo} --dry-run`)).toContain("would take several revisions");
-    const [warning, result] = (await proa(`${undo} --json`))
-      .trim()
-      .split("\n")
-      .map((line) => JSON.parse(line));
-    expect([warning, result]).toMatchObject([
-      { warning: "the revert was too large for one revision, and took 2 revisions" },
-      { restored: 2, revision: 6, revisions: 2 },
-    ]);
-    expect(await (await node.client.apply("app/", { a: "1" })).undo()).toEqual({ skipped: [], revisions: 2 });
+    const { undo } = JSON.parse(await proa("proa kv apply - --prefix app/ --if-rev 3 --json", "a: 1\nb: 1\n"));
+    expect(await proa(undo)).toMatch(/--no-atomic.*exit \d+$/s);
+    expect(await node.client.revision()).toBe(4);
+    expect(await proa(`${undo} --no-atomic`)).toContain("restored 2 keys");
   }));

@@ -83,5 +83,5 @@ test("a dry run with --delete rejects an empty input, as the import does", () =>
     const line = "proa kv import --delete --dry-run --prefix";
     expect(await proa(`${line} app/`)).toMatch(/the input is empty.*exit 2$/s);
     expect(await proa(`${line} app/ --allow-empty-input`)).toMatch(/would import 0 keys from \w+\n$/);
-    expect(await proa(`${line} app`, "a: 1\n")).toMatch(/^warning: .* only a dry run accepts .*would import 1 keys/s);
+    expect(await proa(`${line} app`, "a: 1\n")).toMatch(/does not end with a separator.*exit 2$/s);
   }));

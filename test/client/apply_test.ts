@@ -44,7 +44,14 @@ function applyAround(client: Client, values: Record<string, string>, interfere: 
     },
   };
   const clock = { ...systemClock, at: (_time: number, callback: () => void) => systemClock.at(0, callback) };
-  const request = { prefix: keyBytes("app/"), puts, ifRevision: null, dryRun: false, requestId: null };
+  const request = {
+    prefix: keyBytes("app/"),
+    puts,
+    ifRevision: null,
+    dryRun: false,
+    requestId: null,
+    failOnHotfix: false,
+  };
   return applyKeys({ store, clock }, request, {}).then((outcome) => ({ ...outcome, attempts: sent.count }));
 }
 
@@ -53,7 +60,7 @@ test("an apply stores an object as YAML would be stored, in one revision, and a 
     for (const key of ["app/old", "app/db/port", "app/db/host", "app0"]) await client.put(key, "5432");
     const values = { db: { host: "db2", port: 5432, user: null }, on: true, list: ["a", 1], none: {}, at: new Date(0) };
     const changes = { added: ["at", "list", "none", "on"], changed: ["db/host"], deleted: ["old"], skipped: [] };
-    const plan = await client.apply("app/", values, { dryRun: true });
+    const plan = await client.apply("app/", values, { dryRun: true, failOnHotfix: false });
     expect(plan).toMatchObject({ ok: true, revision: 5, ...changes });
     expect(await plan.undo()).toEqual({ skipped: [] });
     const applied = await client.apply("app/", values, { ifRevision: plan.revision });
@@ -64,14 +71,14 @@ test("an apply stores an object as YAML would be stored, in one revision, and a 
     });
     expect(await client.apply("app/", values)).toMatchObject({ revision: 6, added: [], changed: [], deleted: [] });
     await client.put("app/on", "hotfix");
-    expect(await applied.undo()).toEqual({ skipped: ["on"] });
+    expect(await applied.undo({ atomic: false })).toEqual({ skipped: ["on"] });
     expect(await stored(client)).toEqual({ "db/host": "5432", "db/port": "5432", old: "5432", on: "hotfix" });
     expect([await client.revision(), (await client.get("app0"))?.modRevision]).toEqual([8, 5]);
   }));
 
 test("an object that could delete keys by mistake is rejected, and so is a value against the schema", () =>
   withSingleNode(async ({ client }) => {
-    await client.put("app/a", "1");
+    await client.apply("app/", { a: "1" });
     const cycle: Record<string, unknown> = {};
     cycle["next"] = cycle;
     const flags = client.prefix("app/").json(flagSchema);
@@ -85,7 +92,7 @@ test("an object that could delete keys by mistake is rejected, and so is a value
       "the prefix is empty": () => client.json().apply({ a: "2" }),
       "contains itself": () => client.apply("app/", cycle),
       ifRev: () => client.apply("app/", { a: "2" }, { ifRev: 1 }),
-      "requestId is malformed": () => client.apply("app/", { a: "2" }, { requestId: "x" }),
+      requestId: () => client.apply("app/", { a: "2" }, { requestId: "x" }),
       "app/c: on: ": () => flags.apply({ b: { on: true }, c: { on: "yes" } }),
     };
     for (const [reason, call] of Object.entries(calls)) expect((await rejection(call())).message).toContain(reason);
@@ -99,16 +106,54 @@ test("locks and keys with a lease stay as they are, and do not outdate a plan", 
     const leased = { ttlMs: 600_000 };
     for (const key of ["held", "same", "worker"]) await client.put(key, "1", leased);
     await client.oncePer("job", 86_400_000, () => undefined);
-    const values = { a: "1", held: "2", same: "1", "/proa/lock/x/1": "1" };
+    const values = { a: "1" };
     const plan = await client.apply("", values, { dryRun: true, allowAnyPrefix: true });
     await using _lock = await client.lock("deploy");
     await client.delete("worker");
     await client.put("worker2", "1", leased);
     const before = await stored(client, "");
     const applied = await client.apply("", values, { ifRevision: plan.revision, allowAnyPrefix: true });
-    expect(applied).toMatchObject({ added: ["a"], changed: [], deleted: [], skipped: ["/proa/lock/x/1", "held"] });
+    expect(applied).toMatchObject({ added: ["a"], changed: [], deleted: [], skipped: [] });
     expect(await stored(client, "")).toEqual({ ...before, a: "1" });
-    expect(await client.apply("/proa/lock/", { a: "1" })).toMatchObject({ deleted: [], skipped: ["a"] });
+  }));
+
+test("an apply rejects a name that is stored with a lease or belongs to a lock, whatever its options", () =>
+  withSingleNode(async ({ client }) => {
+    const { revision } = await client.put("app/held", "1", { ttlMs: 600_000 });
+    for (const options of [
+      {},
+      { dryRun: true },
+      { ifRevision: revision },
+      { failOnHotfix: true },
+      { failOnHotfix: false },
+    ])
+      for (const [prefix, held] of [
+        ["app/", "1"],
+        ["app/", "2"],
+        ["/proa/lock/", "1"],
+      ]) {
+        const error = await rejection(client.apply(prefix, { a: "1", held }, options));
+        expect(error).toMatchObject({ name: "NotAppliedError", code: "PRECONDITION_FAILED", reason: "unwritable_key" });
+      }
+    expect(await client.revision()).toBe(revision);
+  }));
+
+test("an apply rejects an object that deletes more than half of the keys and more than five", () =>
+  withSingleNode(async ({ client }) => {
+    for (const [before, after, isRejected] of [
+      [12, 6, false],
+      [11, 5, true],
+      [6, 1, false],
+      [7, 1, true],
+    ]) {
+      const view = client.prefix(`${before}/`);
+      const { revision } = await view.apply(numbered(before, "1"));
+      for (const options of isRejected ? [{}, { dryRun: true }, { ifRevision: revision }, { allowEmpty: true }] : [])
+        expect(await rejection(view.apply(numbered(after, "1"), options))).toMatchObject({ reason: "shrink" });
+      const { deleted } = await view.apply(numbered(after, "1"), { allowShrink: isRejected });
+      expect(deleted.length).toBe(before - after);
+    }
+    expect((await client.apply("12/", {}, { allowEmpty: true })).deleted.length).toBe(6);
   }));
 
 test("an apply with the revision of its plan reports each kind of change since, and needs the history", () =>
@@ -143,7 +188,7 @@ test("an edit since the plan is found behind several pages of writes to a key wi
 
 test("the undo of an apply that has written nothing leaves the write of its revision alone", () =>
   withSingleNode(async ({ client }) => {
-    const { revision } = await client.put("app/mode", "on");
+    const { revision } = await client.apply("app/", { mode: "on" });
     for (const dryRun of [false, true]) {
       const applied = await client.apply("app/", { mode: dryRun ? "off" : "on" }, { dryRun });
       expect([applied.revision, await applied.undo()]).toEqual([revision, { skipped: [] }]);
@@ -158,7 +203,6 @@ const interferences: Record<string, readonly [attempts: number, (client: Client)
   "adds a key": [2, (client) => client.put("app/b", "other")],
   "adds a key among the leased keys": [2, (client) => client.put("app/w/2", "other")],
   "removes the lease of a key": [2, (client) => client.put("app/w/1", "other")],
-  "deletes a leased key that is wanted": [2, (client) => client.delete("app/w/5")],
   "replaces the leased keys": [1, (client) => client.put("app/v", "", leased).then(() => client.delete("app/w/1"))],
 };
 
@@ -167,10 +211,10 @@ for (const [name, [attempts, interfere]] of Object.entries(interferences)) {
     withSingleNode(async ({ client }) => {
       await client.apply("app/", { a: "1", c: "1", z: "1" });
       for (const key of ["app/w/1", "app/w/5"]) await client.put(key, "2", leased);
-      const values = { a: "1", c: "2", "w/5": "2", z: "1" };
+      const values = { a: "1", c: "2", z: "1" };
       expect(await applyAround(client, values, () => interfere(client))).toMatchObject({ kind: "done", attempts });
       const { items } = await client.range({ prefix: "app/" });
-      const managed = items.filter(({ lease, keyText }) => lease === 0 || keyText === "app/w/5");
+      const managed = items.filter(({ lease }) => lease === 0);
       expect(Object.fromEntries(managed.map(({ keyText, text }) => [keyText.slice(4), text]))).toEqual(values);
     }));
 }
@@ -178,8 +222,9 @@ for (const [name, [attempts, interfere]] of Object.entries(interferences)) {
 test("an apply never overwrites a key that gets a lease after the plan, and gives up beside a busy key", () =>
   withSingleNode(async ({ client }) => {
     await client.put("app/a", "", leased);
-    await applyAround(client, { b: "1", c: "1" }, () => client.put("app/b", "mine", leased));
-    expect(await stored(client)).toEqual({ a: "", b: "mine", c: "1" });
+    const outcome = await applyAround(client, { b: "1", c: "1" }, () => client.put("app/b", "mine", leased));
+    expect([outcome.kind, await stored(client)]).toEqual(["refused", { a: "", b: "mine" }]);
+    await client.apply("app/", { c: "1" });
     const error = await rejection(applyAround(client, { c: "2" }, () => client.incr("app/count"), Infinity));
     expect(error).toMatchObject({ code: "PRECONDITION_FAILED", message: expect.stringContaining("last app/count") });
     expect(await stored(client)).toMatchObject({ c: "1" });
@@ -255,7 +300,7 @@ test("the request id of an unknown outcome reports the first result, and does no
 test("a request id covers every attempt of its apply", () =>
   inVirtualTime({ nodes: 1 }, async ({ client, world, leader }) => {
     const requestId = `${leader.node.view(0).appliedIndex}-deploy`;
-    const applying = client.apply("app/", { a: "1" }, { requestId });
+    const applying = client.apply("app/", { a: "1" }, { requestId, failOnHotfix: false });
     for (let count = 0; count < 5; count++) await Promise.all([client.put("app/busy", `${count}`), world.sleep(3)]);
     const { revision } = await applying;
     expect(revision).toBe(7);
@@ -293,7 +338,7 @@ test("a typed follow with onInvalid keeps the last valid state until an apply co
     await until(() => errors.length > 0);
     await client.put("app/c", "{");
     await until(() => errors.length > 1);
-    await flags.apply({ a: { on: false } });
+    await flags.apply({ a: { on: false } }, { failOnHotfix: false });
     expect([...(await next).value]).toEqual([["a", { on: false }]]);
     expect(errors.map((message) => message.slice(0, 22))).toEqual(["Invalid value of app/b", "Invalid value of app/c"]);
     await states.return();

@@ -1,4 +1,4 @@
-/** An apply reports the writes outside of deployments that it takes back, and with `failOnHotfix` keeps them. */
+/** An apply keeps the writes outside of deployments, and reports those that it is told to take back. */
 import { expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
 import { featureLevels } from "../../src/wire/mod.ts";
@@ -8,6 +8,7 @@ import { rejection } from "../helpers/errors.ts";
 import { enableUsers, passwords } from "../service/users.ts";
 
 const guarded = { failOnHotfix: true };
+const overwriting = { failOnHotfix: false };
 const namesOf = (writes) => writes.map(({ kind, key }) => `${kind} ${key}`);
 
 test("a read-only user's plan names each hotfix that it would take back, with author, time and message", () =>
@@ -25,7 +26,7 @@ test("a read-only user's plan names each hotfix that it would take back, with au
     await root.put("app/service", "up", { ttlMs: 60_000 });
     await root.delete("app/service");
     const next = { ...values, log: "warn", old: null, service: "new", added: 1 };
-    const { hotfixes } = await reader.apply("app/", next, { dryRun: true });
+    const { hotfixes } = await reader.apply("app/", next, { ...overwriting, dryRun: true });
     expect(namesOf(hotfixes)).toEqual(["put extra", "put pool", "delete removed"]);
     const pool = { key: "pool", kind: "put", revision, author: "root", message: "INC-7", timeMs: expect.any(Number) };
     expect(hotfixes[1]).toEqual(pool);
@@ -36,8 +37,54 @@ test("a read-only user's plan names each hotfix that it would take back, with au
         revision: before,
         conflicts: hotfixes,
       });
-    expect(await ci.apply("app/", next)).toMatchObject({ revision: before + 1, hotfixes });
+    expect(await ci.apply("app/", next, overwriting)).toMatchObject({ revision: before + 1, hotfixes });
     expect(await ci.apply("app/", values, guarded)).toMatchObject({ ok: true, hotfixes: [] });
+  }));
+
+test("an apply without a condition rejects instead of taking back a hotfix, and so does its dry run", () =>
+  withSingleNode(async ({ client }) => {
+    const view = client.prefix("app/");
+    for (const hotfix of [() => view.put("pool", "50"), () => view.delete("pool"), () => view.put("extra", "1")]) {
+      await client.apply("app/", { pool: 10, log: "info" }, overwriting);
+      const { revision } = await hotfix();
+      const values = { pool: "10", log: "warn" };
+      for (const dryRun of [true, false])
+        for (const call of [() => client.apply("app/", values, { dryRun }), () => view.apply(values, { dryRun })])
+          expect(await rejection(call())).toMatchObject({ name: "NotAppliedError", reason: "hotfix", revision });
+      expect((await view.apply(values, { ...guarded, ifRevision: revision })).ok).toBe(false);
+      expect(await view.apply(values, { ifRevision: revision })).toMatchObject({ ok: true, revision: revision + 1 });
+    }
+  }));
+
+test("a hotfix that was undone blocks nothing, while the history has the deployment before it", () =>
+  withSingleNode(async ({ client }) => {
+    const view = client.prefix("app/");
+    await view.apply({ changed: "1", deleted: "1", dropped: "1" });
+    await view.apply({ changed: "1", deleted: "1" });
+    for (const value of ["2", "3", "1"]) await view.put("changed", value);
+    await view.delete("deleted");
+    for (const name of ["deleted", "dropped", "added"]) await view.put(name, "1");
+    for (const name of ["dropped", "added"]) await view.delete(name);
+    const next = { changed: "9", deleted: "9", dropped: "9", added: "9" };
+    expect(await view.apply(next, { dryRun: true })).toMatchObject({ ok: true, hotfixes: [] });
+    await client.admin.compact();
+    expect(namesOf((await view.apply(next, guarded)).conflicts)).toEqual(["put changed", "put deleted"]);
+  }));
+
+test("a key that is put back to the value of an older deployment is a hotfix", () =>
+  withSingleNode(async ({ client }) => {
+    for (const pool of [1, 2]) await client.apply("app/", { pool });
+    await client.put("app/pool", "1");
+    expect((await rejection(client.apply("app/", { pool: 2 }))).reason).toBe("hotfix");
+  }));
+
+test("the first apply adopts the existing keys that have its values, also when it overwrites others", () =>
+  withSingleNode(async ({ client }) => {
+    await client.txn({ then: ["a", "b", "c"].map((name) => ({ put: `app/${name}`, value: "1" })) });
+    const { reason, revision } = await rejection(client.apply("app/", { a: 2, b: 1, c: 1 }));
+    expect(reason).toBe("hotfix");
+    await client.apply("app/", { a: 2, b: 1, c: 1 }, { ifRevision: revision });
+    expect((await client.apply("app/", { a: 2, b: 2, c: 2 })).changed).toEqual(["b", "c"]);
   }));
 
 test("a hotfix and a deployment stay apart after a compaction, among more keys than one batch", () =>
@@ -51,14 +98,13 @@ test("a hotfix and a deployment stay apart after a compaction, among more keys t
     expect(conflicts.map(({ key }) => key)).toEqual(["k1000", "k1001", "k2024", "k2025", "k2099"]);
   }));
 
-test("a guarded apply adopts a hotfix that the input has taken over, so that a later one may change it", () =>
+test("an apply adopts a hotfix that the input has taken over, so that a later one may change it", () =>
   withSingleNode(async ({ client }) => {
     await client.apply("app/", { pool: 10, log: "info" });
     await client.put("app/pool", "50");
     const fixed = { pool: 50, log: "info" };
-    expect((await client.apply("app/", fixed, { message: "no guard" })).revision).toBe(3);
     expect((await client.apply("app/", fixed, { ...guarded, dryRun: true })).revision).toBe(3);
-    const adoption = await client.apply("app/", fixed, guarded);
+    const adoption = await client.apply("app/", fixed);
     expect(adoption).toMatchObject({ ok: true, revision: 4, changed: [] });
     expect(await adoption.undo()).toEqual({ skipped: [] });
     expect((await client.get("app/log")).modRevision).toBe(2);
@@ -66,13 +112,13 @@ test("a guarded apply adopts a hotfix that the input has taken over, so that a l
     expect(await client.apply("app/", { ...fixed, pool: 20 }, guarded)).toMatchObject({ ok: true, changed: ["pool"] });
   }));
 
-test("an adoption that exceeds one request continues in the next apply", () =>
+test("an adoption that would exceed the message limit of gRPC continues in the next apply", () =>
   withSingleNode(async ({ client }) => {
     const values = Object.fromEntries(Array.from({ length: 9 }, (_, at) => [`k${at}`, "v".repeat(1024 * 1024)]));
     for (const [name, value] of Object.entries(values)) await client.put(`app/${name}`, value);
     const revisions = [];
-    for (let round = 0; round < 3; round++) revisions.push((await client.apply("app/", values, guarded)).revision);
-    expect(revisions).toEqual([11, 12, 12]);
+    for (let round = 0; round < 4; round++) revisions.push((await client.apply("app/", values, guarded)).revision);
+    expect(revisions).toEqual([11, 12, 13, 13]);
   }));
 
 test("a repeated guarded apply reports its first result, although a hotfix has followed", () =>
@@ -93,7 +139,7 @@ test("an undo is a hotfix unless it is part of a deployment and restores none, a
       "by hand",
       "by hand",
     ]);
-    const undoDeployment = async () => (await client.apply("app/", bad)).undo({ atomic: true, asDeployment: true });
+    const undoDeployment = async () => (await client.apply("app/", bad, overwriting)).undo({ asDeployment: true });
     await undoDeployment(); // restores the hotfix
     expect((await client.apply("app/", bad, guarded)).ok).toBe(false);
     await client.apply("app/", old, guarded);
@@ -101,10 +147,7 @@ test("an undo is a hotfix unless it is part of a deployment and restores none, a
     const applied = await client.apply("app/", bad, guarded);
     const { revision } = await client.put("app/host", "hotfix");
     const error = await rejection(applied.undo({ atomic: true }));
-    expect([error.code, error.message]).toEqual([
-      "PRECONDITION_FAILED",
-      "Cannot undo atomically: app/host cannot be reverted",
-    ]);
+    expect([error.code, error.message]).toEqual(["PRECONDITION_FAILED", expect.stringContaining("app/host")]);
     expect(await client.revision()).toBe(revision);
   }));
 
@@ -114,6 +157,7 @@ test("below the feature level a plain apply works as before, and every option th
     const values = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`k${at}`, 1]));
     const applied = await client.apply("app/", values);
     expect(applied).toMatchObject({ revision: 2, hotfixes: null });
+    expect(await client.apply("app/", values)).toMatchObject({ revision: 2, hotfixes: null });
     const calls = [guarded, { message: "why" }].flatMap((option) =>
       [values, { k: 2 }].flatMap((wanted) =>
         [true, false].map((dryRun) => client.apply("app/", wanted, { ...option, dryRun })),

@@ -3,25 +3,30 @@ import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { rejectEmptyPrefix, rejectUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { err, jsonLine, out, warn } from "../../output/output.ts";
+import { err, jsonLine, out } from "../../output/output.ts";
+import { flagOrNegation } from "../../parser/negation.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
-import { hotfixError } from "./apply_hotfixes.ts";
-import { readInputs, reportOmissions, warnOfReplacements } from "./apply_input.ts";
+import { reportRefusedHotfixes } from "./apply_hotfixes.ts";
+import { noteOmissions, omissionRefusalOf, readInputs, warnOfReplacements } from "./apply_input.ts";
 import { reportApply } from "./apply_report.ts";
 import { kvCommand } from "./hints.ts";
-import { dropFormerEntries } from "./import_leases.ts";
+import { isSkipped } from "./import_leases.ts";
 import { prefixBytes } from "./import_source.ts";
+import type { Deletions } from "./omitted_names.ts";
+import { refusalError } from "./apply_refusals.ts";
 import { ValueSpool } from "./value_spool.ts";
 import { writeJson, writeText } from "./writers.ts";
 import { applyKeys, type ApplyOutcome } from "../../../src/client/apply/apply.ts";
 import { conflictsMax } from "../../../src/client/apply/conflicts.ts";
+import type { Plan } from "../../../src/client/apply/plan.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
 import { parseRequestId } from "../../../src/wire/mod.ts";
 
-type ApplyRequest = Omit<RequestOf<"kv apply">, "prefix" | "file"> & {
+type ApplyRequest = Omit<RequestOf<"kv apply">, "prefix" | "file" | "failOnHotfix"> & {
+  readonly failOnHotfix: boolean | undefined;
   readonly prefix: string;
   readonly files: readonly string[];
 };
@@ -33,37 +38,48 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
   warnOfReplacements(input);
   using client = libraryClient(context);
   const { layers, merged } = input;
-  const pairs = (
-    await Promise.all(layers.map((layer) => dropFormerEntries(client, merged.pairsOf(layer), layer.source.form)))
-  ).flat();
-  const puts = pairs.flatMap(({ command, dropped }) => (dropped === "lock" ? [] : command));
+  const pairs = layers.flatMap((layer) => merged.pairsOf(layer));
+  const puts = pairs.flatMap((pair) => (isSkipped(pair) ? [] : pair.command));
   if (puts.length === 0 && !request.allowEmptyInput) {
     const hint = "add --allow-empty-input if that is intended";
     const subject = layers.length > 1 ? "the merged input" : "the input";
     throw usageError("kv apply", `${subject} has no keys, so the apply would delete the whole prefix`, hint);
   }
+  const prefix = prefixBytes(request.prefix, "apply");
+  const deletionsOf = ({ changes }: Plan): Deletions => ({
+    prefix,
+    keys: changes.flatMap(({ key, fate }) => (fate === "deleted" ? [key] : [])),
+  });
   const wanted = {
-    prefix: prefixBytes(request.prefix, "apply"),
+    prefix,
     puts,
-    kept: pairs.flatMap(({ command, dropped }) => (dropped === "lock" ? command.key : [])),
+    kept: pairs.filter(isSkipped).map(({ command }) => command.key),
     ifRevision: request.ifRev ?? null,
     dryRun: request.dryRun,
     message: request.message,
     failOnHotfix: request.failOnHotfix,
+    allowShrink: request.allowShrink || puts.length === 0,
+    refusalOf: (plan: Plan) => omissionRefusalOf(input, deletionsOf(plan)),
     requestId: request.requestId === undefined ? null : parseRequestId(request.requestId),
   };
   const outcome = await applyKeys({ store: client, clock: systemPlatform.clock }, wanted, {}).catch(withRetryHint);
   if (outcome.kind === "conflict") throw reportConflicts(outcome, request, context);
-  if (outcome.kind === "hotfix" && !request.dryRun) throw hotfixError(outcome, { isReported: false }, context);
+  if (outcome.kind === "refused" && !request.dryRun) {
+    if (outcome.refusal.reason === "hotfix") reportRefusedHotfixes(outcome, context);
+    throw errorOf(outcome, request);
+  }
   if (outcome.kind === "unlisted") {
-    warn("the keys were applied, but the state before that cannot be read, so the changes are not listed");
+    context.output.note(
+      "the keys were applied, but the state before that cannot be read, so the changes are not listed",
+    );
     return context.output.confirmation({ revision: outcome.revision }, `applied rev=${outcome.revision}`);
   }
   const { changes, skipped } = outcome.plan;
-  const deleted = changes.flatMap(({ key, fate }) => (fate === "deleted" ? [key] : []));
-  reportOmissions(input, { prefix: wanted.prefix, keys: deleted, dryRun: request.dryRun }, context);
+  noteOmissions(input, deletionsOf(outcome.plan), context);
   await reportApply({ ...outcome, client, pairs, input }, request, context);
-  if (outcome.kind === "hotfix") throw hotfixError(outcome, { isReported: true }, context);
+  // A drift check reports every difference alike, unless it has asked to fail on a hotfix.
+  if (outcome.kind === "refused" && (!request.exitCode || request.failOnHotfix === true))
+    throw errorOf(outcome, request);
   const length = changes.length + skipped.filter(({ reason }) => reason !== "if_absent").length;
   if (request.exitCode && length > 0)
     throw new ProaError("CHECK_FAILED", `${length === 1 ? "1 key differs" : `${length} keys differ`} from the input`);
@@ -85,7 +101,20 @@ function checked(typed: RequestOf<"kv apply">): ApplyRequest {
   if (typed.exitCode && !dryRun) throw usageError("kv apply", "--exit-code needs --dry-run");
   if (typed.requestId !== undefined && dryRun)
     throw usageError("kv apply", "--request-id and --dry-run are mutually exclusive");
-  return { ...typed, prefix, files };
+  return { ...typed, prefix, files, failOnHotfix: flagOrNegation(typed, "failOnHotfix", "kv apply") };
+}
+
+function errorOf({ refusal, revision }: ApplyOutcome & { readonly kind: "refused" }, request: ApplyRequest): ProaError {
+  if (refusal.reason !== "hotfix") return refusalError("apply", refusal, revision);
+  // A refused apply has used up its request id.
+  const replaced = Object.entries({
+    "--fail-on-hotfix": request.failOnHotfix === true,
+    "--dry-run": request.dryRun,
+    "--request-id": request.requestId !== undefined,
+  }).flatMap(([name, isTyped]) => (isTyped ? name : []));
+  const change = replaced.length === 0 ? "add" : `replace ${replaced.join(" and ")} by`;
+  const hint = `add the changes that should stay to the input, or ${change} --if-rev ${revision} to overwrite them`;
+  return refusalError("apply", { ...refusal, hint }, revision);
 }
 
 function withRetryHint(error: unknown): never {

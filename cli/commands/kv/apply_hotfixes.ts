@@ -3,21 +3,19 @@ import { noteCommand } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { shortList } from "../../import/pair.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { jsonLine, out, warn } from "../../output/output.ts";
+import { err, jsonLine, out } from "../../output/output.ts";
 import { writeJson, writeText } from "./writers.ts";
 import type { ReviewedPlan } from "../../../src/client/apply/apply.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { proa } from "../../../src/lib/errors.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 
-/** Warns of each hotfix, also with --quiet. JSON has the fields of {@link hotfixesJson} instead. */
+/** Names each hotfix that the plan takes back. JSON has the fields of {@link hotfixesJson} instead. */
 export function reportHotfixes(reviewed: ReviewedPlan, dryRun: boolean, context: Context): void {
   const { hotfixes, adopted, unadoptedCount = 0 } = reviewed;
-  if (unadoptedCount > 0)
-    warn(
-      `${unadoptedCount} unchanged keys do not fit into this revision, and count as hotfixes until the apply is repeated`,
-    );
   if (context.output.mode !== "table") return;
-  for (const hotfix of hotfixes ?? []) warn(`hotfix: ${escapeBytes(hotfix.key)} ${writeText(hotfix)}`);
+  for (const hotfix of hotfixes ?? []) err(`hotfix: ${escapeBytes(hotfix.key)} ${writeText(hotfix)}\n`);
+  if (unadoptedCount > 0)
+    context.output.note(`${unadoptedCount} unchanged keys count as hotfixes until the apply is repeated`);
   if (hotfixes === null && dryRun)
     noteCommand(["the plan cannot show hotfixes until the cluster is upgraded: ", proa`cluster upgrade`], context);
   if (adopted.length === 0) return;
@@ -34,25 +32,8 @@ export function hotfixesJson({ hotfixes, adopted }: ReviewedPlan): object {
   };
 }
 
-/** The error of --fail-on-hotfix. Prints the hotfixes, unless the plan has shown them. */
-export function hotfixError(
-  reviewed: ReviewedPlan,
-  { isReported }: { readonly isReported: boolean },
-  context: Context,
-): ProaError {
-  const { revision } = reviewed.plan;
-  if (!isReported) {
-    reportHotfixes(reviewed, false, context);
-    if (context.output.mode !== "table") out(jsonLine({ revision, ...hotfixesJson(reviewed) }));
-  }
-  const count = reviewed.hotfixes?.length ?? 0;
-  const subject = count === 1 ? "1 key that was" : `${count} keys that were`;
-  return new ProaError(
-    "PRECONDITION_FAILED",
-    `Cannot apply: it would take back ${subject} changed outside of a deployment`,
-    {
-      hint: `nothing was written; add the changes that should stay to the input, or replace --fail-on-hotfix by --if-rev ${revision} to overwrite them`,
-      revision,
-    },
-  );
+/** Prints the hotfixes that have prevented an apply. */
+export function reportRefusedHotfixes(reviewed: ReviewedPlan, context: Context): void {
+  reportHotfixes(reviewed, false, context);
+  if (context.output.mode !== "table") out(jsonLine({ revision: reviewed.plan.revision, ...hotfixesJson(reviewed) }));
 }

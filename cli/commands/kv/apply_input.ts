@@ -18,8 +18,9 @@ import {
   type SourceRequest,
   underPrefix,
 } from "./import_source.ts";
-import { type Deletions, relativeName, reportOmittedNames } from "./omitted_names.ts";
+import { type Deletions, noteOmittedNames, omissionRefusal, relativeName } from "./omitted_names.ts";
 import type { ValueSpool } from "./value_spool.ts";
+import type { Refusal } from "../../../src/client/apply/refusals.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { errorCode } from "../../../src/lib/system_errors.ts";
 
@@ -41,6 +42,8 @@ interface InputRequest extends Omit<SourceRequest, "file"> {
   readonly files: readonly string[];
   readonly prefix: string;
   readonly values: boolean;
+  readonly withoutLeases: boolean;
+  readonly allowUnseparatedPrefix: boolean;
 }
 
 /** Throws USAGE and TOO_LARGE. */
@@ -73,14 +76,29 @@ export async function readInputs(request: InputRequest, context: Notes, spool: V
   return input;
 }
 
-/** Reports each deleted key under the input that has removed it. A null that has an effect on the merge is not skipped. */
-export function reportOmissions({ layers, merged }: ApplyInput, deletions: Deletions, context: Context): void {
-  const removers = deletions.keys.map((key) => merged.removerOf(key));
-  for (const layer of layers) {
-    const keys = deletions.keys.filter((_, at) => (removers[at] ?? layer) === layer);
-    const isUsed = (name: string): boolean => layers.length > 1 && merged.isUsedNull(layer, name);
-    reportOmittedNames(layer.source, { ...deletions, keys }, context, { label: layer.label, isUsed });
+/** Checks each deleted key against the input that has removed it. A blank value may stand in for a later layer's value. */
+export function omissionRefusalOf(input: ApplyInput, deletions: Deletions): Refusal | null {
+  for (const [layer, own] of deletionsByLayer(input, deletions)) {
+    const isUsed = (name: string): boolean => input.layers.length > 1 && input.merged.isPlaceholder(layer, name);
+    const refusal = omissionRefusal(layer.source, own, { label: layer.label, isUsed });
+    if (refusal !== null) return refusal;
   }
+  return null;
+}
+
+/** A null that has an effect on the merge is not skipped. */
+export function noteOmissions(input: ApplyInput, deletions: Deletions, context: Context): void {
+  for (const [layer, own] of deletionsByLayer(input, deletions)) {
+    const isUsed = (name: string): boolean => input.layers.length > 1 && input.merged.isUsedNull(layer, name);
+    noteOmittedNames(layer.source, own, context, { label: layer.label, isUsed });
+  }
+}
+
+/** A key that no layer removes counts for every layer. */
+function deletionsByLayer({ layers, merged }: ApplyInput, { prefix, keys }: Deletions): Map<InputLayer, Deletions> {
+  const removers = keys.map((key) => merged.removerOf(key));
+  const keysOf = (layer: InputLayer) => keys.filter((_, at) => (removers[at] ?? layer) === layer);
+  return new Map(layers.map((layer) => [layer, { prefix, keys: keysOf(layer) }]));
 }
 
 async function readLayer(
@@ -92,8 +110,8 @@ async function readLayer(
   const note = (text: string): void => output.note(label + text);
   const source = await openUnchecked({ ...request, splitsObjects: isLayered && request.from === undefined }, "apply");
   if (!isLayered) checkFormatOptions(request, [source.form], "apply");
-  const prefixed = underPrefix(source, prefixBytes(request.prefix, "apply"));
-  const { pairs } = await readAll(prefixed, { ifAbsent: false }, { output: { note } }, spool);
+  const prefixed = underPrefix(source, request, "apply");
+  const { pairs } = await readAll(prefixed, { ...request, ifAbsent: false }, { output: { note } }, spool);
   if (source.partial) {
     const { line, reason } = source.partial;
     throw badLine(line, `an apply needs the complete input, but ${reason}`, "dump all keys with their values");

@@ -3,22 +3,21 @@ import { connectedText } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { type Pair, shortList } from "../../import/pair.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { jsonLine, out, warn } from "../../output/output.ts";
+import { jsonLine, out } from "../../output/output.ts";
 import { hotfixesJson, reportHotfixes } from "./apply_hotfixes.ts";
 import type { ApplyInput } from "./apply_input.ts";
 import { type Change, changeJson, changeText } from "./changes.ts";
 import { kvCommand } from "./hints.ts";
-import { keysEndingInLease, mayBeLockEntry, warnOfLeaseIds, warnOfLockEntry } from "./import_leases.ts";
+import { countDropped, isSkipped, noteDropped } from "./import_leases.ts";
 import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import type { ReviewedPlan } from "../../../src/client/apply/apply.ts";
-import type { KeyFate, Plan } from "../../../src/client/apply/plan.ts";
+import type { KeyFate } from "../../../src/client/apply/plan.ts";
 import type { Client } from "../../../src/client/client.ts";
-import { fitsOneRevision, revertBytesOf } from "../../../src/client/keys/revert.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyBytes, keyText } from "../../../src/wire/mod.ts";
 
 interface Applied extends ReviewedPlan {
-  readonly kind: "done" | "hotfix";
+  readonly kind: "done" | "refused";
   readonly revision: number;
   readonly client: Client;
   readonly pairs: readonly Pair[];
@@ -45,11 +44,6 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
   const hasWritten = !dryRun && plan.changes.length > 0;
   const revert = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision]);
   const undo = hasWritten ? connectedText(revert, context) : undefined;
-  warnOfShrinking({ before: unchanged + counts.changed + counts.deleted, ...counts }, { dryRun, undo });
-  reportHotfixes(applied, dryRun, context);
-  warnOfSkipped(plan, context);
-  warnOfLeases(applied, context);
-  warnOfLargeUndo(plan);
   warnOfLargeRevision(
     [...plan.changes, ...applied.adopted].reduce(
       (sum, { key, put }) => sum + eventBytesOf(key, put?.value.length ?? null),
@@ -58,6 +52,8 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
     context,
   );
   if (output.mode === "table" && output.quiet && !dryRun) return;
+  reportHotfixes(applied, dryRun, context);
+  noteSkipped(applied, dryRun, context);
 
   const listed: object[] = [];
   for await (const changes of changesOf(applied, values)) {
@@ -113,56 +109,11 @@ function sourcesJson({ input: { layers, merged }, pairs }: Applied): object {
   };
 }
 
-/** Most formats cannot show that a file was cut off, so a prefix that loses most of its keys is reported even with --quiet. */
-function warnOfShrinking(
-  { before, added, deleted }: Readonly<Record<"before" | "added" | "deleted", number>>,
-  { dryRun, undo }: { readonly dryRun: boolean; readonly undo: string | undefined },
-): void {
-  const after = before + added - deleted;
-  if (2 * after >= before) return;
-  const advice = dryRun ? "check that the input is complete" : `if the input was incomplete, undo: ${undo}`;
-  warn(`the number of keys ${dryRun ? "would fall" : "has fallen"} from ${before} to ${after}; ${advice}`);
-}
-
-const skipReasons = {
-  lease: "they have a lease",
-  lock: "they belong to locks",
-  if_rev: "their if_rev does not hold",
-  if_absent: "they exist and have if_absent",
-} as const;
-
-/** A record with `if_absent` is meant to give only the first value, so it needs no warning. */
-function warnOfSkipped({ skipped }: Plan, { output }: Context): void {
-  for (const [reason, text] of Object.entries(skipReasons)) {
-    const keys = skipped.flatMap((one) => (one.reason === reason ? escapeBytes(one.key) : []));
-    const message = `these keys do not get the value of the input, because ${text}: ${shortList(keys)}`;
-    if (keys.length === 0) continue;
-    if (reason === "if_absent") output.note(message);
-    else warn(message);
-  }
-}
-
-function warnOfLeases({ plan, pairs, input }: Applied, context: Context): void {
+/** A record with `if_absent` is meant to give only the first value. */
+function noteSkipped({ plan, pairs }: Applied, dryRun: boolean, context: Context): void {
+  const kept = plan.skipped.flatMap(({ key, reason }) => (reason === "if_absent" ? escapeBytes(key) : []));
+  if (kept.length > 0)
+    context.output.note(`these keys keep their values, because they exist and have if_absent: ${shortList(kept)}`);
   const puts = new Set(plan.changes.map(({ put }) => put));
-  const written = pairs.filter(({ command }) => puts.has(command));
-  const lockEntry = written.find((pair) => {
-    const layer = input.merged.sourceOf(pair.command.key);
-    return layer !== null && mayBeLockEntry(pair, layer.source.form);
-  });
-  warnOfLockEntry(lockEntry?.command.key);
-  warnOfLeaseIds(keysEndingInLease(written), context);
-  const count = (all: readonly Pair[], part: Pair["dropped"]): number =>
-    all.filter(({ dropped }) => dropped === part).length;
-  const locks = count(pairs, "lock");
-  const leases = count(written, "lease");
-  const flags = count(written, "flags");
-  if (locks > 0) context.output.note(`skipped ${locks} keys of locks`);
-  if (leases > 0) context.output.note(`${leases} keys had a lease, and are written without it`);
-  if (flags > 0) context.output.note(`${flags} keys had flags, which proa does not keep`);
-}
-
-function warnOfLargeUndo({ changes }: Plan): void {
-  const bytes = changes.reduce((sum, { key, storedBytes }) => sum + revertBytesOf(key, storedBytes), 0);
-  if (!fitsOneRevision({ keys: changes.length, bytes }))
-    warn("the old values do not fit into one request, so an undo takes several revisions");
+  noteDropped(countDropped(pairs.filter((pair) => isSkipped(pair) || puts.has(pair.command))), dryRun, context);
 }

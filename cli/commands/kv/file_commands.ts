@@ -1,5 +1,5 @@
 /** The subcommands of `proa kv` that read or write files: export, import and apply. */
-import { command, flag, option, optional, overridable, repeatable, rest } from "../../parser/command.ts";
+import { command, flag, option, optional, repeatable, rest } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { allowEmptyPrefix, allowUnseparatedPrefix } from "../../input/prefix_checks.ts";
@@ -25,6 +25,8 @@ const exportKeys = command({
     prefix: prefixOption("only keys with this prefix"),
     rev: option("revision", integer(1), "the keys as they were at this revision"),
     keyEncoding,
+    allowUnseparatedPrefix,
+    ignoreMissing: flag("write an empty export if no key has the prefix"),
   },
   examples: [
     { command: "proa kv export > backup.jsonl", description: "every key" },
@@ -56,11 +58,13 @@ const from = option("format", choice(...importFormats), importFormats.join(", ")
 const formatOptions = {
   flatten: flag("make a key of each value in nested JSON, as for YAML and TOML"),
   document: option("document", text, "one document of a YAML stream: its number from 1, or its Kubernetes [KIND/]NAME"),
-  keyColumn: overridable(option("name", text, "the column of a table that holds the keys")),
-  valueColumn: overridable(option("name", text, "the column of a table that holds the values")),
+  keyColumn: option("name", text, "the column of a table that holds the keys"),
+  valueColumn: option("name", text, "the column of a table that holds the values"),
+  withoutLeases: flag("write the keys that have a lease in their source as permanent keys, instead of skipping them"),
 };
 
 const allowEmptyInput = flag("accept an input without keys, which deletes every key of the prefix");
+const allowShrink = flag("accept an input that deletes more than half of the keys, and more than five");
 const yes = flag("accepted for scripts; this command asks no question", "y");
 
 const importKeys = command({
@@ -85,10 +89,12 @@ const importKeys = command({
     delete: flag("delete the keys under --prefix that are not in the input"),
     allowEmptyPrefix,
     allowEmptyInput,
+    allowShrink,
     allowUnseparatedPrefix,
     yes,
     ifAbsent: flag("skip keys that exist"),
-    dryRun: flag("check the input and show how it differs from the store, without writing"),
+    dryRun: flag("check the input and name the keys that differ from the store, without writing"),
+    values: flag("with --dry-run: show the old and the new values; they may be secrets"),
   },
   timeLimit: "step",
   examples: [
@@ -116,28 +122,35 @@ const apply = command({
   summary: "Make a prefix equal to files or directories, in one revision",
   description:
     "Reads the formats of kv import. Writes the keys that differ and deletes the keys that the input lacks or sets to null, all in one " +
-    "revision or not at all, and prints the command that undoes it. Locks and keys with a lease are left alone. " +
+    "revision or not at all, and prints the command that undoes it. Locks and keys with a lease are never deleted. " +
     "Several inputs are merged as layers: a later input wins by key, a list is replaced whole, a null removes a key or a " +
     "subtree, and nested JSON is flattened. An empty layer is an error. --from then applies to the inputs whose extension " +
     "names no other format. --json names the source of each key. " +
-    "Warns of each hotfix that it takes back: a key whose last write was not made by an apply. " +
+    "Exits with 6 and writes nothing if it would take back a hotfix, which is a change that no apply has made, delete most keys, " +
+    "delete a key for a blank value, or write a key that is stored with a lease. " +
     "Marks added keys with +, changed keys with ~ and deleted keys with -. One apply changes at most 10,000 keys " +
     "and 7.5 MiB. If the outcome is unknown (exit 4), repeat the command with the --request-id from the message. " +
     "--timeout applies to each request.",
   args: { path: rest(pathText, "files or directories, of which a later one takes precedence; - is stdin") },
   options: {
     file: repeatable("path", pathText, "the same as the arguments; may be repeated", { short: "f" }),
-    prefix: { ...prefixOption("the keys to replace; it is prepended to every name of the input"), onRepeat: "reject" },
-    dryRun: flag("show the plan and its revision, without writing"),
+    prefix: prefixOption("the keys to replace; it is prepended to every name of the input"),
+    dryRun: flag("show the plan and its revision, and fail as the apply would, without writing"),
     values: flag("show the old and the new values, also in errors; they may be secrets"),
     exitCode: flag("with --dry-run: exit with 7 if the keys differ from the input"),
-    ifRev: option("revision", integer(1), "only if no key under the prefix has changed since this plan, else exit 6"),
-    failOnHotfix: flag("exit with 6 if a change would take back a write that no apply has made"),
+    ifRev: option(
+      "revision",
+      integer(1),
+      "apply the plan of this revision, also over hotfixes; exit with 6 if a key has changed since",
+    ),
+    failOnHotfix: flag("exit with 6 instead of overwriting a hotfix; the default without --if-rev"),
+    noFailOnHotfix: flag("overwrite hotfixes"),
     message,
-    from: overridable(from),
+    from,
     ...formatOptions,
     allowEmptyPrefix,
     allowEmptyInput,
+    allowShrink,
     allowUnseparatedPrefix,
     yes,
     requestId: option("id", requestIdText, "repeat the apply with this id, from the message of exit 4"),
@@ -153,8 +166,8 @@ const apply = command({
     { command: "proa kv apply app.yaml --prefix app/ --dry-run", description: "the plan for a review, without values" },
     { command: "proa kv apply app.yaml --prefix app/ --if-rev 41", description: "only the plan of revision 41" },
     {
-      command: 'proa kv apply app.yaml --prefix app/ --fail-on-hotfix --message "Raise the pool"',
-      description: "keep hotfixes, and say why",
+      command: 'proa kv apply app.yaml --prefix app/ --message "Raise the pool"',
+      description: "say why, for the history",
     },
     { command: "proa kv apply config/ --prefix app/ --dry-run --exit-code", description: "exit with 7 on drift" },
   ],

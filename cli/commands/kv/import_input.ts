@@ -2,6 +2,7 @@
 import { proa } from "../../../src/lib/errors.ts";
 import { existsSync } from "node:fs";
 import type { Context } from "../../context.ts";
+import { rejectEmptyPrefix, rejectUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { importFile } from "./import.ts";
@@ -13,8 +14,11 @@ export async function importKeys(options: RequestOf<"kv import">, context: Conte
     throw usageError("kv import", "give either a path or --file");
   const isUrl =
     path !== undefined && path !== "-" && !existsSync(path) && (options.from === "etcd" || /^https?:/.test(path));
-  if (prefix === true && (!isUrl || options.delete)) throw usageError("kv import", "--prefix needs a prefix");
-  const request = { ...options, prefix: prefix === true ? undefined : prefix };
+  if (prefix === true) throw usageError("kv import", "--prefix needs a prefix");
+  const request = { ...options, prefix };
+  rejectEmptyPrefix("kv import", request.prefix, request);
+  rejectUnseparatedPrefix("kv import", request.prefix, request);
+  if (options.values && !options.dryRun) throw usageError("kv import", "--values needs --dry-run");
   if (isUrl ? options.from !== "etcd" : options.follow)
     throw usageError(
       "kv import",

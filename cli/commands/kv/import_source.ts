@@ -8,12 +8,14 @@ import { RepeatedKeys } from "../../import/repeated_keys.ts";
 import { sourceOf, type SourceOptions } from "../../import/source.ts";
 import { parseBound } from "../../input/key_encoding.ts";
 import { readTextChunks } from "../../input/text_chunks.ts";
+import { escapeText } from "../../output/escape.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
+import { underLeasePolicy } from "./import_leases.ts";
 import type { ValueSpool } from "./value_spool.ts";
 import { putOperation } from "../../../src/client/keys/operations.ts";
 import type { Operation } from "../../../src/client/operation.ts";
-import { displayKey } from "../../../src/lib/key_text.ts";
+import { displayKey, lacksSeparator, utf8Text } from "../../../src/lib/key_text.ts";
 import { bytesWithoutCredentials } from "../../../src/lib/secrets.ts";
 import type { CommandResult } from "../../../src/wire/mod.ts";
 
@@ -23,7 +25,7 @@ export type SourceRequest = Pick<
   "file" | "from" | "flatten" | "document" | "keyColumn" | "valueColumn"
 >;
 export type Notes = { readonly output: Pick<Context["output"], "note"> };
-type PutRequest = Pick<RequestOf<"kv import">, "ifAbsent">;
+type PutRequest = Pick<RequestOf<"kv import">, "ifAbsent" | "withoutLeases">;
 
 /** A pair, and the put that imports it. */
 export interface Item extends Pair {
@@ -68,7 +70,12 @@ export function checkFormatOptions(
 }
 
 /** Prepends `prefix` to each key. In a proa export it replaces the prefix of that export. */
-export function underPrefix(source: Source, prefix: Uint8Array): Source {
+export function underPrefix(
+  source: Source,
+  request: { readonly prefix: string; readonly allowUnseparatedPrefix: boolean },
+  verb: Verb,
+): Source {
+  const prefix = prefixBytes(request.prefix, verb);
   const rekey = ({ command, ...pair }: Pair): Pair => {
     const old = source.exportPrefix ?? new Uint8Array();
     const skipped = Buffer.compare(command.key.subarray(0, old.length), old) === 0 ? old.length : 0;
@@ -81,7 +88,14 @@ export function underPrefix(source: Source, prefix: Uint8Array): Source {
     },
     titleLines: source.titleLines,
     async *pairs() {
-      for await (const pairs of source.pairs()) yield pairs.map(rekey);
+      for await (const pairs of source.pairs()) {
+        const replaced = utf8Text(source.exportPrefix ?? new Uint8Array()) ?? "";
+        if (lacksSeparator(replaced) && !request.allowUnseparatedPrefix) {
+          const reason = `--prefix replaces the prefix of the export, and ${escapeText(replaced)} does not end with a separator`;
+          throw usageError(`kv ${verb}`, reason, "add --allow-unseparated-prefix if that is intended");
+        }
+        yield pairs.map(rekey);
+      }
     },
   };
 }
@@ -115,7 +129,7 @@ export async function readAll(
     repeated.add(pairs);
     for (const pair of pairs) {
       itemOf(pair, request); // rejects what a node would reject
-      all.push({ ...pair, command: spool.keep(commandOf(pair, request)) });
+      all.push({ ...underLeasePolicy(pair, request), command: spool.keep(commandOf(pair, request)) });
     }
   }
   if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
@@ -137,5 +151,8 @@ export function itemOf(pair: Pair, request: PutRequest): Item {
   const { key } = pair.command;
   const shown = key.includes(0x40) ? bytesWithoutCredentials(key) : key; // only a key with @ can hold a URL's password
   const action = pair.line === 0 ? `import the key "${displayKey(shown)}"` : `import line ${pair.line}`;
-  return { ...pair, operation: putOperation(commandOf(pair, request), { large: true, action }) };
+  return {
+    ...underLeasePolicy(pair, request),
+    operation: putOperation(commandOf(pair, request), { large: true, action }),
+  };
 }

@@ -1,24 +1,23 @@
-/** Says what an import or an apply does to the keys of the names that its input has without a value. */
+/** Checks and reports what an import or an apply does to the keys of the names that its input has without a value. */
 import type { Context } from "../../context.ts";
 import type { Source } from "../../import/formats.ts";
 import { shortList } from "../../import/pair.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
-import { warn } from "../../output/output.ts";
+import type { Refusal } from "../../../src/client/apply/refusals.ts";
 
-/** The keys under `prefix` that a command has deleted, or in a dry run would delete. */
+/** The keys under `prefix` that a plan deletes. */
 export interface Deletions {
   readonly prefix: Uint8Array;
   readonly keys: readonly Uint8Array[];
-  readonly dryRun: boolean;
 }
 
-export const noDeletions: Deletions = { prefix: new Uint8Array(), keys: [], dryRun: false };
+export const noDeletions: Deletions = { prefix: new Uint8Array(), keys: [] };
 
 /** What differs for an input that is merged with others. */
 interface Layering {
   /** The start of each message. */
   readonly label: string;
-  /** Whether the null of this name, which is relative to the prefix, has an effect on the merge. */
+  /** Whether the merge accounts for the null of this name, which is relative to the prefix. */
   readonly isUsed: (name: string) => boolean;
 }
 
@@ -26,24 +25,30 @@ const alone: Layering = { label: "", isUsed: () => false };
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** A secret that is missing in a template becomes a null, so a key that is deleted for it is reported even with --quiet. */
-export function reportOmittedNames(
+/** A secret that is missing in a template leaves a blank value, so only a written null deletes a key. */
+export function omissionRefusal(source: Source, deletions: Deletions, { label, isUsed } = alone): Refusal | null {
+  const blanks = (source.blanks ?? []).filter((name) => !isUsed(name));
+  for (const [names, cause, hint] of [
+    [blanks, "their values are blank", "give them a value, or write null to delete them"],
+    [source.skippedFiles ?? [], "proa does not read their files", "delete these keys with proa kv del"],
+  ] as const) {
+    const keys = effectOf(names, deletions).deleted.map(escapeBytes);
+    const problem = `${label}these keys would be deleted, because ${cause}: ${shortList(keys)}`;
+    if (keys.length > 0) return { reason: "unwritable_key", problem, hint };
+  }
+  return null;
+}
+
+/** Names the files and the nulls that have no effect. */
+export function noteOmittedNames(
   source: Source,
   deletions: Deletions,
   { output }: Context,
   { label, isUsed } = alone,
 ): void {
-  const warnOfDeleted = (keys: readonly Uint8Array[], reason: string): void => {
-    const verb = deletions.dryRun ? "would be" : "were";
-    if (keys.length > 0)
-      warn(`${label}these keys ${verb} deleted, because ${reason}: ${shortList(keys.map(escapeBytes))}`);
-  };
-  const files = effectOf(source.skippedFiles ?? [], deletions);
-  warnOfDeleted(files.deleted, "proa does not read their files");
-  for (const name of files.skipped) output.note(`${label}skipped ${escapeText(name)}`);
-
+  for (const name of effectOf(source.skippedFiles ?? [], deletions).skipped)
+    output.note(`${label}skipped ${escapeText(name)}`);
   const nulls = effectOf(source.nulls ?? [], deletions, source.exportPrefix);
-  warnOfDeleted(nulls.deleted, "the input has null for them");
   const skipped = nulls.skipped.filter((name) => !isUsed(relativeName(name, source.exportPrefix)));
   if (skipped.length > 0)
     output.note(`${label}skipped ${skipped.length} null values: ${escapeText(shortList(skipped))}`);

@@ -24,6 +24,7 @@ import type { ClientClock } from "../rpc/router.ts";
 import { type Conflict, conflictsIn, type HistoryReader } from "./conflicts.ts";
 import { adoptableIn, hotfixesIn } from "./hotfixes.ts";
 import { type Plan, planApply, type PlannedKey, type WantedKeys } from "./plan.ts";
+import { hotfixRefusal, type Refusal, shrinkRefusalOf, unwritableRefusal } from "./refusals.ts";
 import { applyOperation, emptyTxn, type PlannedTxn, transactionOf, type TxnSummary } from "./transaction.ts";
 
 export interface ApplyPorts {
@@ -38,8 +39,12 @@ export interface ApplyRequest extends WantedKeys {
   /** Null lets the client choose the ids. */
   readonly requestId: RequestId | null;
   readonly message?: string | undefined;
-  /** Changes nothing if a change would take back a hotfix, and adopts the hotfixes that the wanted keys have taken over. */
+  /** Whether a hotfix prevents the apply. Default: unless `ifRevision` is set. True needs a cluster that records deployments. */
   readonly failOnHotfix?: boolean | undefined;
+  /** Accepts a plan that deletes most keys. */
+  readonly allowShrink?: boolean | undefined;
+  /** A check of the caller, which precedes the other checks. */
+  readonly refusalOf?: ((plan: Plan) => Refusal | null) | undefined;
 }
 
 /** A plan, and how it relates to the writes outside of deployments. */
@@ -56,8 +61,8 @@ export interface ReviewedPlan {
 export type ApplyOutcome =
   /** `revision` has the changes of the plan. Without changes, and in a dry run, it is the revision of the plan. */
   | ({ readonly kind: "done"; readonly revision: number } & ReviewedPlan)
-  /** Nothing was written, because of `failOnHotfix`. */
-  | ({ readonly kind: "hotfix"; readonly revision: number } & ReviewedPlan)
+  /** Nothing was written. `revision` is the revision of the plan. */
+  | ({ readonly kind: "refused"; readonly revision: number; readonly refusal: Refusal } & ReviewedPlan)
   /** The keys were applied at `revision`, but the state before that revision can no longer be read. */
   | { readonly kind: "unlisted"; readonly revision: number }
   | { readonly kind: "conflict"; readonly revision: number; readonly conflicts: readonly Conflict<Uint8Array>[] };
@@ -78,8 +83,8 @@ export async function applyKeys(ports: ApplyPorts, request: ApplyRequest, limits
     const result = mustSend ? await send(store, next, { request, id, options }) : null;
     if (result?.succeeded !== false) {
       if (result !== null && result.changed > 0) return describe(store, request, next, { result, options });
-      if (next.kind === "refused") throw next.error;
-      if (next.kind === "conflict" || next.kind === "hotfix") return next;
+      if (next.kind === "failed") throw next.error;
+      if (next.kind === "conflict" || next.kind === "refused") return next;
       if (result !== null && next.kind === "write") throw usedIdError();
       return doneAt(next.plan.revision, next);
     }
@@ -93,8 +98,8 @@ export async function applyKeys(ports: ApplyPorts, request: ApplyRequest, limits
 type Prepared =
   | ({ readonly kind: "write" } & ReviewedPlan & PlannedTxn)
   | ({ readonly kind: "unchanged" } & ReviewedPlan)
-  | { readonly kind: "refused"; readonly error: ProaError }
-  | (ApplyOutcome & { readonly kind: "conflict" | "hotfix" });
+  | { readonly kind: "failed"; readonly error: ProaError }
+  | (ApplyOutcome & { readonly kind: "conflict" | "refused" });
 
 interface Sent {
   readonly result: TxnSummary;
@@ -109,34 +114,44 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
     if (after > until) throw futurePlanError(after, until);
     const conflicts = await conflictsIn(store, request, { after, until, options });
     if (conflicts.length > 0) return { kind: "conflict", revision: until, conflicts };
-    const hotfixes = await reviewHotfixes(store, request, plan, options);
-    const isGuarded = request.failOnHotfix === true;
-    if (isGuarded && hotfixes?.length !== 0) return { kind: "hotfix", revision: until, plan, hotfixes, adopted: [] };
-    const adoptable = isGuarded ? await adoptableIn(store, { plan, wanted: request }, options) : [];
+    const { hotfixes, adoptable } = await reviewHotfixes(store, request, plan, options);
+    const refusal = refusalOf(request, { plan, hotfixes });
+    if (refusal !== null) return { kind: "refused", refusal, revision: until, plan, hotfixes, adopted: [] };
     const txn = plan.changes.length + adoptable.length === 0 ? emptyTxn : transactionOf(plan, adoptable);
     const unadoptedCount = adoptable.length - txn.adopted.length;
     return { kind: txn.then.length === 0 ? "unchanged" : "write", plan, hotfixes, unadoptedCount, ...txn };
   } catch (error) {
-    if (error instanceof ProaError && ["TOO_LARGE", "COMPACTED"].includes(error.code))
-      return { kind: "refused", error };
+    if (error instanceof ProaError && ["TOO_LARGE", "COMPACTED"].includes(error.code)) return { kind: "failed", error };
     throw error;
   }
 }
 
-/** Null if the cluster does not record deployments, and the request has no option that needs them. */
+/** The hotfixes come last, because their hint accepts the whole plan. */
+function refusalOf(request: ApplyRequest, { plan, hotfixes }: Pick<ReviewedPlan, "plan" | "hotfixes">): Refusal | null {
+  const { allowShrink = false, failOnHotfix = request.ifRevision === null } = request;
+  return (
+    request.refusalOf?.(plan) ??
+    (allowShrink ? null : shrinkRefusalOf(plan)) ??
+    unwritableRefusal(plan.skipped) ??
+    (failOnHotfix ? hotfixRefusal(hotfixes ?? []) : null)
+  );
+}
+
+/** `hotfixes` is null if the cluster does not record deployments, and the request has no option that needs them. */
 async function reviewHotfixes(
   store: OperationRunner,
   request: ApplyRequest,
   plan: Plan,
   options: CallOptions,
-): Promise<ReviewedPlan["hotfixes"]> {
+): Promise<Pick<ReviewedPlan, "hotfixes"> & { readonly adoptable: readonly PlannedKey[] }> {
   const isRequired = request.message !== undefined || request.failOnHotfix === true;
   try {
     if (isRequired && plan.changes.length === 0) await requireAnnotations(store, request.prefix, options);
-    return await hotfixesIn(store, plan, options);
+    const hotfixes = await hotfixesIn(store, plan, options);
+    return { hotfixes, adoptable: await adoptableIn(store, { plan, wanted: request }, options) };
   } catch (error) {
     if (isRequired || !(error instanceof ProaError) || error.reason !== "no_annotations") throw error;
-    return null;
+    return { hotfixes: null, adoptable: [] };
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { keyText } from "../../wire/mod.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
-import { type LastWriteOptions, withHotfix } from "../last_write.ts";
+import { isUndeployed, type LastWriteOptions, withHotfix, withLastWrite } from "../last_write.ts";
 import type { Conflict } from "./conflicts.ts";
 import type { Plan, PlannedKey, WantedKeys } from "./plan.ts";
 
@@ -26,8 +26,8 @@ export async function hotfixesIn(
 }
 
 /**
- * The hotfixes that the input has taken over, each with the put that writes its value again. Without that put, such a key
- * would still count as a hotfix when a later deployment changes it.
+ * The keys that have the value of the input from a write outside of a deployment, each with the put that writes the value
+ * again. Without that put, such a key would count as a hotfix when a later deployment changes it.
  */
 export async function adoptableIn(
   store: OperationRunner,
@@ -40,5 +40,9 @@ export async function adoptableIn(
     const put = planned.fate === "unchanged" ? puts.get(keyText(planned.key)) : undefined;
     return put === undefined ? [] : { ...planned, put };
   });
-  return (await withHotfix(store, unchanged, options)).map(({ item }) => item);
+  // The mark belongs to a revision, so one key stands for all keys that were written with it.
+  const samples = [...new Map(unchanged.map((planned) => [planned.modRevision, planned])).values()];
+  const found = await withLastWrite(store, samples, { ...options, revision: plan.revision }, isUndeployed);
+  const revisions = new Set(found.map(({ item }) => item.modRevision));
+  return unchanged.filter(({ modRevision }) => revisions.has(modRevision));
 }

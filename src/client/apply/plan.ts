@@ -43,7 +43,7 @@ export interface Plan {
   readonly skipped: readonly SkippedKey[];
 }
 
-/** A key that does not get its wanted value. `if_absent` and `if_rev` are the conditions of its put. */
+/** A key that does not get its wanted value, or has it only until its lease ends. `if_absent` and `if_rev` are the conditions of its put. */
 export interface SkippedKey {
   readonly key: Uint8Array;
   readonly reason: "lease" | "lock" | "if_absent" | "if_rev";
@@ -69,9 +69,9 @@ export async function planApply(
   const skipped: SkippedKey[] = [];
   let changeCount = 0;
   const add = (decision: KeyDecision): void => {
-    const { key, fate, stored, differs, failedCondition } = decision;
+    const { key, fate, stored, put, failedCondition } = decision;
     if (failedCondition !== null) skipped.push({ key, reason: failedCondition });
-    if (fate === "skipped" && differs) skipped.push({ key, reason: stored === null ? "lock" : "lease" });
+    if (fate === "skipped" && put !== null) skipped.push({ key, reason: stored === null ? "lock" : "lease" });
     if (stored !== null || fate === "added") keys.push(plannedKeyOf(decision));
     if (isChange(decision) && ++changeCount > largeTxnLimits.keysMax)
       throw tooLargeError(`more than ${largeTxnLimits.keysMax} keys differ`);

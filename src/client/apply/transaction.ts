@@ -45,6 +45,8 @@ export interface TxnSummary {
 
 /** At least the encoded size of a comparison without its keys, or of the head of a transaction. */
 const overheadBytes = 20;
+/** An adoption must not push a revision, with its overhead, above the 4 MiB that end the watch of a gRPC client. */
+const adoptingBytesMax = 3.5 * 1024 * 1024;
 const noOperations = new Uint8Array(0);
 
 /** Changes nothing, and fetches the stored result of its request id if there is one. */
@@ -82,6 +84,7 @@ export function transactionOf({ revision, ranges, keys, changes }: Plan, adoptab
     const { key, put } = planned;
     assert(put !== null, "a key is adopted without its value");
     if (changes.length + adopted.length === keysMax || !hasRoomFor(2, 2 * key.length + put.value.length)) continue;
+    if (then.length > 0 && then.length + key.length + put.value.length > adoptingBytesMax) continue;
     add(comparisonOf(planned));
     writePut(then, { key, value: put.value, ifRevision: null });
     adopted.push(planned);

@@ -7,7 +7,16 @@ import type { libraryClasses } from "./library_classes.ts";
 
 const put = ["ifAbsent", "ifRevision", "lease", "ttlMs", "large", "requestId", "message"] as const;
 const remove = ["ifRevision", "requestId", "message"] as const;
-const apply = ["dryRun", "ifRevision", "failOnHotfix", "allowEmpty", "allowAnyPrefix", "requestId", "message"] as const;
+const apply = [
+  "dryRun",
+  "ifRevision",
+  "failOnHotfix",
+  "allowEmpty",
+  "allowShrink",
+  "allowAnyPrefix",
+  "requestId",
+  "message",
+] as const;
 const undo = ["atomic", "asDeployment", "message"] as const;
 const lock = ["ttlMs", "value", "command"] as const;
 const memberChange = ["dryRun", "plan"] as const;

@@ -61,8 +61,8 @@ export function drawApply(
     ifRevision = draw.chance(0.2) ? draw.revision() : undefined,
   } = {},
 ): LibraryCall {
-  const failOnHotfix = draw.chance(0.4);
-  const wanted = drawWanted(draw, keys, { keepsAll, takesOverHotfixes: failOnHotfix && draw.chance(0.6) });
+  const failOnHotfix = draw.chance(0.2) ? undefined : draw.chance(0.4);
+  const wanted = drawWanted(draw, keys, { keepsAll, takesOverHotfixes: failOnHotfix !== false && draw.chance(0.6) });
   const options = {
     dryRun,
     requestId: hasId && !draw.session.cluster.haveFaultsEnded ? newRequestId(draw.session) : undefined,
@@ -77,7 +77,7 @@ export function drawApply(
   return {
     input: { prefix: span.start, values: [...values], options },
     async send(client, limits) {
-      const all = { ...limits, ...options, allowEmpty: true, allowAnyPrefix: true };
+      const all = { ...limits, ...options, allowEmpty: true, allowShrink: true, allowAnyPrefix: true };
       const send = () =>
         usesView ? client.prefix(span.start).apply(values, all) : client.apply(span.start, values, all);
       const result = await send();
@@ -99,7 +99,7 @@ export function drawApply(
     },
     // The check of effects covers the permission to write.
     needs: (user) => user.may("read", span),
-    needsAnnotations: failOnHotfix || options.message !== undefined,
+    needsAnnotations: failOnHotfix === true || options.message !== undefined,
     tolerates: ["FORBIDDEN", "COMPACTED", "FUTURE_REVISION", "PRECONDITION_FAILED", "UPGRADE_NEEDED"],
     expect: (store, next) => expectConflict(store, apply) ?? expectApply(store, next, apply),
   };
@@ -130,6 +130,7 @@ function drawWanted(
   const wanted = new Map<string, NamedValue>();
   for (const key of keys) {
     const stored = store.keys.get(key);
+    if (stored !== undefined && stored.lease !== 0 && !draw.chance(0.2)) continue; // such a key fails the apply
     const isTakenOver =
       keepsAll || (takesOverHotfixes && !possibleHotfixes(key, { first: store, last: store }).includes(null));
     if (isTakenOver ? stored === undefined : !draw.chance(0.7)) continue;
@@ -175,10 +176,12 @@ function expectConflict(store: ReferenceStore, apply: Apply): object | null {
 }
 
 function expectApply(store: ReferenceStore, next: ReferenceStore, apply: Apply): object {
-  const { draw, span, options, result } = apply;
+  const { draw, span, wanted, options, result } = apply;
   const isGuarded = options.failOnHotfix === true;
   const needsLevel = isGuarded || options.message !== undefined;
   if (needsLevel && !draw.session.cluster.hasAnnotations) return { error: "UPGRADE_NEEDED" };
+  if ([...wanted.keys()].some((key) => (store.keys.get(key)?.lease ?? 0) !== 0))
+    return { error: "PRECONDITION_FAILED" };
 
   const plan = planOf(store, apply);
   const changes = plan.filter(({ fate }) => fate !== "unchanged");
@@ -198,19 +201,24 @@ function expectApply(store: ReferenceStore, next: ReferenceStore, apply: Apply):
     return { ok: false, revision: store.revision, conflicts };
   }
 
-  const adopted = isGuarded ? plan.filter((planned) => planned.fate === "unchanged" && isHotfix(planned)) : [];
   const isUnmarked =
     !needsLevel &&
     draw.mayLackAnnotations &&
     (result?.ok === true ? result.hotfixes === null : next.changesAfter(store.revision)[0]?.annotation === null);
+  const keepsHotfixes = options.failOnHotfix ?? options.ifRevision === undefined;
+  if (keepsHotfixes && !isUnmarked && changes.some(isHotfix)) return { error: "PRECONDITION_FAILED" };
   if (options.dryRun !== true) {
+    const lastWrites = new Map(store.changesAfter(0).map((change) => [change.key, change]));
+    const adopted = plan.filter(
+      ({ key, fate }) => fate === "unchanged" && !isUnmarked && lastWrites.get(key)?.annotation?.isDeployment !== true,
+    );
     const then = [...changes, ...adopted].map(({ key }) => commandOf(apply, key));
     const annotation = annotationOf(options.message, !isUnmarked) ?? undefined;
     store.execute({ kind: "txn", conditions: [], then, else: [], annotation });
   }
   const names = (wantedFate: PlannedKey["fate"]): readonly string[] =>
     changes.flatMap(({ key, fate }) => (fate === wantedFate ? nameIn(span, key) : []));
-  const hotfixes = isUnmarked ? null : isGuarded ? [] : areHotfixes;
+  const hotfixes = isUnmarked ? null : keepsHotfixes ? [] : areHotfixes;
   return {
     ok: true,
     revision: store.revision,

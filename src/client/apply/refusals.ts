@@ -1,0 +1,55 @@
+/** Decides whether a plan would lose keys or leave them unwritten. The command and the library add their own hints. */
+import { displayKey } from "../../lib/key_text.ts";
+import type { Plan, SkippedKey } from "./plan.ts";
+
+/** Why a plan is not written. */
+export interface Refusal {
+  readonly reason: "hotfix" | "shrink" | "unwritable_key";
+  /** Follows "Cannot apply: " or "Cannot import: ". */
+  readonly problem: string;
+  /** Replaces the usual hint for the reason. */
+  readonly hint?: string;
+}
+
+/** An input may always delete this many keys. */
+const freeDeletesMax = 5;
+const namedKeysMax = 10;
+
+/** Most formats cannot show that a file was cut off. `stored` counts the keys that the input could delete. */
+export function shrinkRefusal({ stored, deleted }: Readonly<Record<"stored" | "deleted", number>>): Refusal | null {
+  if (deleted <= freeDeletesMax || 2 * deleted <= stored) return null;
+  return { reason: "shrink", problem: `the input would delete ${deleted} of ${stored} keys, so it may be truncated` };
+}
+
+/** {@link shrinkRefusal} for the plan of an apply. */
+export function shrinkRefusalOf({ keys }: Plan): Refusal | null {
+  const stored = keys.filter(({ fate }) => fate === "changed" || fate === "unchanged" || fate === "deleted");
+  return shrinkRefusal({ stored: stored.length, deleted: stored.filter(({ fate }) => fate === "deleted").length });
+}
+
+const unwritableProblems = {
+  lease: "these keys of the input are stored with a lease, and would vanish with it",
+  lock: "these keys of the input belong to locks",
+  if_rev: "the if_rev of these keys does not hold",
+} as const;
+
+/** A put with `if_absent` is meant to give only the first value, so it is no reason. */
+export function unwritableRefusal(skipped: readonly SkippedKey[]): Refusal | null {
+  for (const [reason, problem] of Object.entries(unwritableProblems)) {
+    const keys = skipped.filter((one) => one.reason === reason);
+    if (keys.length > 0) return { reason: "unwritable_key", problem: `${problem}: ${namesOf(keys)}` };
+  }
+  return null;
+}
+
+export function hotfixRefusal(hotfixes: readonly { readonly key: Uint8Array }[]): Refusal | null {
+  if (hotfixes.length === 0) return null;
+  const subject = hotfixes.length === 1 ? "1 key that was" : `${hotfixes.length} keys that were`;
+  const problem = `it would take back ${subject} changed outside of a deployment: ${namesOf(hotfixes)}`;
+  return { reason: "hotfix", problem };
+}
+
+function namesOf(items: readonly { readonly key: Uint8Array }[]): string {
+  const names = items.slice(0, namedKeysMax).map(({ key }) => displayKey(key));
+  return names.join(", ") + (items.length > namedKeysMax ? ", …" : "");
+}
