@@ -20,7 +20,7 @@ export interface ExportItem {
   /** The key without the exported prefix. */
   readonly name: Uint8Array;
   readonly value: Uint8Array;
-  /** Whether the key is named by its lease, so that an import must skip it. */
+  /** Whether the key has a lease, so that an import must skip it. */
   readonly isMarked?: boolean;
 }
 
@@ -120,7 +120,8 @@ function emptyPartReason(path: string): string {
 function jsonText(items: readonly ExportItem[]): string {
   const tree = treeOf(items, (item) => {
     if (item.isMarked !== true) return textOf(item);
-    if (item.name.length < 2) throw cannotExport(item, "its name is too short for a mark");
+    const name = nameOf(item).split("/").at(-1) ?? "";
+    if (markedJsonName(name) === null) throw cannotExport(item, "its name has no character that can mark its lease");
     return { markedValue: textOf(item) };
   });
   // No key has a lone surrogate, so one can stand for the mark until the text exists.
@@ -129,7 +130,9 @@ function jsonText(items: readonly ExportItem[]): string {
   const replacer = (_name: string, value: unknown): unknown =>
     value instanceof Map ? Object.fromEntries(Array.from(value as Tree, memberOf)) : value;
   const text = JSON.stringify(tree, replacer, 2);
-  return `${text.replace(/"(-?[\da-f]+)\\ud800"/g, (_, id: string) => `"${markedJsonName(id)}"`)}\n`;
+  const withMark = (_: string, indent: string, written: string): string =>
+    `${indent}"${markedJsonName(String(JSON.parse(`"${written}"`)))}"`;
+  return `${text.replace(/^( +)"((?:[^"\\\n]|\\[^\n])*)\\ud800"/gm, withMark)}\n`;
 }
 
 async function yamlText(items: readonly ExportItem[]): Promise<string> {

@@ -53,10 +53,50 @@ test("export and import round-trip arbitrary bytes at a single revision", () =>
       const skipped = await other(["import", "--if-absent", "--json"], part.stdout);
       expect(jsonObject(skipped.stdout)).toEqual({ imported: 0, skipped: 1, revision: 5 });
       expect((await other(["import"], '{"key":"p","value":"q"}\n')).stdout).toBe("imported 1 keys rev=6\n");
-      const leased = await other(["import"], '{"key":"p","value":"q","lease":7}\n');
-      const note = "1 keys had a lease, and were imported without it\n";
+      const leased = await other(["import", "--without-leases"], '{"key":"p","value":"q","lease":7}\n');
+      const note = "1 keys had a lease, and are written without it\n";
       expect(leased).toEqual({ status: 0, stdout: "imported 1 keys rev=7\n", stderr: note });
     });
+  }));
+
+test("a key with a lease is skipped from every source, and is not deleted, unless --without-leases writes it", () =>
+  withNode(async (kv, client) => {
+    await client.put("app/claim", "host-a", { ttlMs: 600_000 });
+    await client.put("app/port", "80");
+    const inputs = [
+      "key,value,lease\nclaim,host-a,7\nport,80,0\n",
+      '{"kvs":[{"key":"Y2xhaW0=","create_revision":2,"value":"MQ==","lease":"7"},{"key":"cG9ydA==","create_revision":3,"value":"MQ=="}]}',
+      '[{"Key":"claim","Flags":0,"Value":"MQ==","Session":"adf4"},{"Key":"port","Flags":0,"Value":"MQ=="}]',
+    ];
+    for (const format of ["jsonl", "json", "yaml", "env"])
+      inputs.push((await kv(["export", "--prefix", "app/", "--format", format])).stdout);
+    for (const [at, input] of inputs.entries()) {
+      for (const words of [["import"], ["import", "--delete"], ["apply", "-"]]) {
+        const prefix = `${at}${words.join("")}/`;
+        const namesAfter = async (...flags: string[]): Promise<readonly string[]> => {
+          expect((await kv([...words, "--prefix", prefix, ...flags], input)).status).toBe(0);
+          return (await client.range({ prefix })).items.map(({ keyText }) => keyText.slice(prefix.length));
+        };
+        expect([input, await namesAfter()]).toEqual([input, ["port"]]);
+        expect(await namesAfter("--without-leases")).toEqual(["claim", "port"]);
+        expect(await namesAfter()).toEqual(["claim", "port"]);
+      }
+    }
+  }));
+
+test("a prefix without a separator is rejected where it is stripped, and a prefix without keys fails an export", () =>
+  withNode(async (kv, client) => {
+    for (const key of ["app/port", "app_admin"]) await client.put(key, "1");
+    for (const format of ["json", "yaml", "env", "dir"]) {
+      const { status, stderr } = await kv(["export", "--prefix", "app", "--format", format]);
+      expect([status, stderr]).toEqual([2, expect.stringContaining("use --prefix app/")]);
+    }
+    expect((await kv(["export", "--prefix", "app", "--format", "json", "--allow-unseparated-prefix"])).status).toBe(0);
+    const { stdout } = await kv(["export", "--prefix", "app"]);
+    expect((await kv(["import", "--prefix", "new/"], stdout)).status).toBe(2);
+    expect(await client.revision()).toBe(3);
+    expect(await kv(["export", "--prefix", "ap/"])).toMatchObject({ status: 5, stdout: "" });
+    expect((await kv(["export", "--prefix", "ap/", "--ignore-missing"])).stdout).toEndWith('"keys":0}\n');
   }));
 
 test("a truncated export or a malformed line is rejected", () =>
@@ -83,7 +123,10 @@ test("a truncated export or a malformed line is rejected", () =>
 test("import honors the fields of kv batch in any format, and a dry run writes nothing", () =>
   withNode(async (kv, client) => {
     await client.put("a", "old");
-    const tried = await kv(["import", "--dry-run"], "key;value\na;1\nb;2\n");
+    const plan = (...flags: string[]) => kv(["import", "--dry-run", ...flags], "key;value\na;1\nb;2\n");
+    expect((await plan()).stdout).toBe("would import 2 keys from csv\n~ a\n+ b\n");
+    expect((await plan("--json")).stdout).not.toContain("old");
+    const tried = await plan("--values");
     expect(tried).toEqual({
       status: 0,
       stdout: "would import 2 keys from csv\n~ a\n    -old\n    +1\n+ b\n    +2\n",

@@ -126,7 +126,9 @@ lockTest("an export omits the keys of locks, and reports leases that its format 
   expect(await proa("proa kv export --prefix jobs/ --format env -q")).toBe("plain=1\n");
   await client.deleteRange({});
   for (const prefix of ["/proa/lock/o", "jobs/lo", "jobs/service/694d"]) {
-    const said = await proa(`proa kv export --prefix ${prefix} --rev ${revision} --json b.yaml`);
+    const said = await proa(
+      `proa kv export --prefix ${prefix} --allow-unseparated-prefix --rev ${revision} --json b.yaml`,
+    );
     expect(JSON.parse(said)).toMatchObject({ exported: 0, locks: prefix.includes("service") ? 1 : 2 });
   }
 });
@@ -144,21 +146,21 @@ lockTest(
     const { items } = await client.range({});
     const document = JSON.stringify(Object.fromEntries(items.map(({ keyText }) => [keyText, "changed"])));
     for (const input of ["old.jsonl", "etcd.json --from etcd", `--from etcd ${etcd}`]) {
-      for (const options of ["", "--delete --prefix '' --yes"]) {
+      for (const options of ["", "--delete --prefix '' --allow-empty-prefix"]) {
         expect(await proa(`proa kv import ${input} ${options}`)).toContain(`skipped ${allEntries} keys of locks`);
-        expect(await proa(`proa kv import ${input} ${options} --space copy -q`)).toBe("");
+        expect(await proa(`proa kv import ${input} ${options} --without-leases --space copy -q`)).toBe("");
         expect(await proa("proa ls --space copy")).toBe("jobs/plain\nworker/1\n");
       }
       expect(await proa(`proa kv import ${input} --dry-run`)).toContain("0 added, 0 changed, 0 deleted");
     }
-    await proa("proa kv import old.jsonl --prefix new/ --space copy");
+    await proa("proa kv import old.jsonl --prefix new/ --without-leases --space copy");
     expect(await proa("proa ls new/ --space copy")).toBe("new/jobs/plain\nnew/worker/1\n");
-    for (const options of ["", "--delete --prefix '' --yes"]) {
+    for (const options of ["", "--delete --prefix '' --allow-empty-prefix"]) {
       const said = await proa(`proa kv import --from json --json ${options}`, document);
       expect(JSON.parse(said)).toMatchObject({ locks: allEntries });
     }
     expect(await proa("proa kv import --prefix /proa/lock/", "one/9: x\n")).toContain("skipped 1 keys of locks");
-    expect(await proa("proa kv import --prefix '' --delete --yes", "a: 1\n")).toContain("deleted 2");
+    expect(await proa("proa kv import --prefix '' --delete --allow-empty-prefix", "a: 1\n")).toContain("deleted 2");
     await client.delete("a");
     expect(await entries()).toEqual(live);
   },
@@ -172,16 +174,21 @@ lockTest("an import from a running etcd leaves the entries of the target, and co
   await until("the import follows", () => notes().includes("following"));
   await lockThroughService(call, "later", longId + 1n);
   await client.put("leased", "1", { ttlMs: 600_000 });
-  await until("the key is copied", async () => (await proa("proa get leased --space copy")) === "1");
-  expect(await proa("proa ls --space copy")).toBe("jobs/plain\nleased\nworker/1\n");
-  await until("the import warns", () => notes().includes("imported without its lease"));
+  await client.put("claim", "old", { ttlMs: 600_000 });
+  await proa("proa put claim moved --ttl 10m --space copy");
+  await client.delete("claim");
+  await client.put("plain", "1");
+  await until("the key is copied", async () => (await proa("proa get plain --space copy")) === "1");
+  await client.put("plain", "2"); // an earlier change may have been in the same batch
+  await until("the change is copied", async () => (await proa("proa get plain --space copy")) === "2");
+  expect(await proa("proa ls --space copy")).toBe("claim\njobs/plain\nplain\n");
 
-  await client.delete("leased");
+  for (const key of ["leased", "plain"]) await client.delete(key);
   const live = await entries();
   await onNode(async (empty) => {
-    expect(await proa(`proa kv import --from etcd ${empty.etcd.slice("http://".length)} --delete`)).toContain(
-      "deleted 2 keys",
-    );
+    const line = `proa kv import --from etcd ${empty.etcd.slice("http://".length)} --delete`;
+    expect(await proa(line)).toMatch(/the input is empty.*exit 2$/s);
+    expect(await proa(`${line} --allow-empty-input`)).toContain("deleted 2");
   });
   expect(await entries()).toEqual(live);
 });
@@ -196,22 +203,19 @@ lockTest("an import of the same value keeps the lease of a key, and another valu
   expect(await client.get("worker/1")).toMatchObject({ lease: 0, text: "new" });
 });
 
-lockTest("an import warns of a key that may be an entry from a format without leases", async ({ proa }) => {
-  const said = await proa("proa kv import", `old/${longId.toString(16)}: ""\n`);
-  expect(said).toContain(`old/${longId.toString(16)} looks like the entry of an etcd lock`);
-  for (const key of [`jobs/service/${longId.toString(16)}`, "events/1700000000000"])
-    expect(await proa("proa kv import", `${key}: ""\n`)).toMatch(/^(?!.*warning).*imported \d keys/s);
-});
-
 lockTest("a revert neither deletes a live entry nor restores a released entry", async (scene) => {
   const { client, proa, call, entries } = scene;
   const live = await entries();
   const key = await lockThroughService(call, "jobs/released", longId + 1n);
   const revision = await client.revision();
   await call("lock/unlock", { key: btoa(key) }); // the lease lives on
-  expect(await proa(`proa kv revert --prefix '' --rev ${revision} --dry-run`)).toBe("0 added, 0 changed, 0 deleted\n");
-  expect(await proa(`proa kv revert --prefix '' --rev ${revision}`)).toContain(`${key}: it belongs to a lock`);
-  const said = await proa("proa kv revert --prefix '' --rev 1");
+  expect(await proa(`proa kv revert --allow-empty-prefix --prefix '' --rev ${revision} --dry-run`)).toContain(
+    "0 added, 0 changed, 0 deleted\n",
+  );
+  expect(await proa(`proa kv revert --allow-empty-prefix --prefix '' --rev ${revision}`)).toContain(
+    `${key}: it belongs to a lock`,
+  );
+  const said = await proa("proa kv revert --allow-empty-prefix --prefix '' --rev 1");
   expect([said.match(/belongs to a lock/g)?.length, /deleted \d+/.exec(said)?.[0]]).toEqual([allEntries, "deleted 2"]);
   expect(await entries()).toEqual(live);
 });
@@ -223,7 +227,7 @@ lockTest("a range delete keeps the entries of etcd, and names the locks of proa 
   const ended = await proa("proa del --prefix /proa/lock/m");
   expect(ended).toContain("ended the lock many");
   await client.deleteRange({ prefix: "/proa/lock/" });
-  const said = await proa("proa del --prefix '' --json");
+  const said = await proa("proa del --prefix '' --allow-empty-prefix --json");
   const lines = said.trim().split("\n");
   expect(JSON.parse(lines.at(-1) ?? "")).toEqual({ revision: expect.any(Number), deleted: expect.any(Number) });
   expect(lines.filter((line) => line.includes("proa lease revoke")).length).toBe(etcdEntries);
@@ -269,12 +273,12 @@ test("no format imports a key that is named by its lease, even into a store that
     await proa("proa space create copy");
     for (const file of ["a.jsonl", "a.json --flatten", "a.yaml", "a/"]) {
       expect(await proa(`proa kv export --prefix app/ ${file.split(" ")[0]}`)).toContain("exported 5 keys");
-      expect(await proa(`proa kv import --prefix new/ --space copy ${file}`)).toContain("skipped 4 keys of locks");
+      expect(await proa(`proa kv import --prefix new/ --space copy ${file}`)).toContain("skipped 4 keys");
       expect(await proa("proa ls --space copy")).toBe("new/audit/abcdef01234\n");
       expect(await proa("proa get new/audit/abcdef01234 --space copy")).toBe("kept\n\n");
     }
     for (const format of ["env", "json", "yaml"]) {
-      const text = await proa(`proa kv export --prefix app/ab --format ${format} -q`);
+      const text = await proa(`proa kv export --prefix app/ab --allow-unseparated-prefix --format ${format} -q`);
       expect(text).toContain("web1.example.org");
       expect(await proa("proa kv import --prefix new/ --space copy", text)).toContain("imported 0 keys");
       if (format === "json") expect(JSON.parse(text)).toEqual({ cdef01234: "web1.example.org" });
@@ -288,7 +292,7 @@ test("an import recognizes the marks of leased keys in the stored sample of each
       const said = await proa(`proa kv import ${samples}/${file}`);
       expect([file, said]).toEqual([file, expect.stringContaining("skipped 1 key")]);
       expect((await proa("proa ls")).toLowerCase()).toBe("port\n");
-      await proa("proa del --prefix '' --yes");
+      await proa("proa del --prefix '' --allow-empty-prefix");
     }
   }));
 
@@ -309,17 +313,6 @@ test("a key that is named by its lease never fails an export", () =>
         expect(JSON.parse(said)).toMatchObject({ exported: 1, locks: 1 });
       }
     }
-  }));
-
-test("an import finds the lease of an unmarked entry in the history, and otherwise warns", () =>
-  onNode(async ({ proa, call }) => {
-    await putOnLease(call, `app/leader/${longId.toString(16)}`, "web1.example.org", longId);
-    await call("lease/revoke", { ID: String(longId) });
-    const released = `leader:\n  ${longId.toString(16)}: web1.example.org\nport: 80\n`;
-    expect(await proa("proa kv import --prefix app/ --dry-run", released)).toContain("1 added");
-    for (const options of ["--delete", ""]) await proa(`proa kv import --prefix app/ ${options}`, released);
-    expect(await proa("proa ls")).toBe("app/port\n");
-    expect(await proa("proa kv import --prefix new/", released)).toContain("looks like the entry of an etcd lock");
   }));
 
 lockTest("a repeated range delete is applied once, although the locks in the range change", async (scene) => {
@@ -382,18 +375,6 @@ lockTest("a user without read permission can still import and delete", async (sc
   expect(await scene.proa(`${user} proa kv import --prefix app/`, "plain: 2\n")).toStartWith("imported 1 keys");
   expect(await scene.proa(`${user} proa del --prefix app/p`)).toMatch(/may not read it\nok .* deleted=1\n$/);
 });
-
-test("a key that ends in its short lease ID is imported with a warning", () =>
-  onNode(async ({ proa }) => {
-    const input = Object.entries({ "l/1": 1, "l/a": 10, "l/10": 16, "l/0000000000000002": 2, "l/7": 8, "l/0": 0 })
-      .map(([key, lease]) => JSON.stringify({ key, value: "web1", lease }))
-      .join("\n");
-    for (const options of ["--dry-run", ""]) {
-      const said = await proa(`proa kv import ${options}`, input);
-      expect(said).toMatch(/warning: .*election.*: l\/1, l\/a, l\/10, l\/0+2\n/);
-      expect(said).toMatch(/import(ed)? 6 keys/);
-    }
-  }));
 
 test("a dry run counts the keys that the import skips", () =>
   onNode(async ({ proa }) => {

@@ -10,8 +10,9 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { exportFormat } from "../../import/export_frame.ts";
 import { parseBound } from "../../input/key_encoding.ts";
+import { rejectUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { libraryClient } from "../../client/library.ts";
-import { escapeControls } from "../../output/escape.ts";
+import { escapeBytes, escapeControls } from "../../output/escape.ts";
 import { escapeJsonControls } from "../../../src/lib/json_controls.ts";
 import { out, stdoutIsTerminal } from "../../output/output.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
@@ -19,7 +20,7 @@ import type { RequestOf } from "../index.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { isProtected } from "../../../src/client/leases/protected_keys.ts";
-import { jsonBytes } from "../../../src/lib/key_text.ts";
+import { jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { versionJson } from "../../../src/client/watch/event_json.ts";
 
 /** The size of one write. Characters. */
@@ -33,6 +34,8 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const { path: givenPath = "-" } = request;
   const path = namesStdout(givenPath) ? "-" : givenPath;
   const format = request.format ?? formatOfPath(path);
+  // These formats strip the prefix, so they treat it as a folder.
+  if (format !== "jsonl") rejectUnseparatedPrefix("kv export", utf8Text(prefix) ?? undefined, request);
   if (format === "dir" && path === "-") throw usageError("kv export", "--format dir needs the path of a directory");
   const file =
     path === "-" || format === "dir"
@@ -43,15 +46,19 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const revision = request.rev ?? (await client.revision());
   let locks = 0;
   let leased = 0;
-  let marked = 0;
+  let found = 0;
   async function* withoutLocks(): AsyncGenerator<KeyValue> {
     for await (const item of client.scan({ prefix }, { revision })) {
       const isLock = isProtected("export", item);
       if (isLock) locks++;
-      else if (format !== "jsonl" && isProtected("import", item)) marked++;
       else if (format !== "jsonl" && item.lease !== 0) leased++;
+      found++;
       if (!isLock) yield item;
     }
+    if (found === 0 && prefix.length > 0 && !request.ignoreMissing)
+      throw new ProaError("NOT_FOUND", `Cannot export: no key begins with ${escapeBytes(prefix)}`, {
+        hint: "check the prefix, or add --ignore-missing to write an empty export",
+      });
   }
   const scan = { items: withoutLocks(), prefix, revision };
   const { keys, omitted } = await (format === "jsonl"
@@ -59,13 +66,12 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
     : writeDocument(scan, { format, path }, write, context));
   if (file instanceof AtomicFile) file.commit();
   else file?.close();
-  const counts = { locks: locks + omitted || undefined, unleased: leased + marked - omitted || undefined };
+  const counts = { locks: locks + omitted || undefined, unleased: leased - omitted || undefined };
   const result = { exported: keys, ...counts, format, revision };
   if (path !== "-") context.output.confirmation(result, `exported ${keys} keys rev=${revision}`);
   if (locks > 0) context.output.note(`omitted ${locks} keys of locks`);
-  if (omitted > 0) context.output.note(`omitted ${omitted} keys that are named by their lease; jsonl can hold them`);
-  else if (marked > 0) context.output.note(`${marked} keys are named by their lease, and an import skips them`);
-  if (leased > 0) context.output.note(`${leased} keys have a lease, which an import drops`);
+  if (omitted > 0) context.output.note(`omitted ${omitted} keys with a lease; jsonl can hold them`);
+  else if (leased > 0) context.output.note(`${leased} keys have a lease, so an import skips them`);
   if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");
 }
 
@@ -86,7 +92,7 @@ interface Scan {
 
 interface Written {
   readonly keys: number;
-  /** The keys that are named by their lease, if the format cannot hold them. */
+  /** The keys with a lease, if the format cannot hold them. */
   readonly omitted: number;
 }
 
@@ -110,7 +116,7 @@ async function writeDocument(
   const bytes = { marked: 0, unmarked: 0 };
   let count = 0;
   for await (const { key, value, lease } of items) {
-    const isMarked = isProtected("import", { key, lease });
+    const isMarked = lease !== 0;
     const item = { key, name: new Uint8Array(key.subarray(prefix.length)), value, isMarked };
     count++;
     if ((bytes[isMarked ? "marked" : "unmarked"] += value.length) <= bytesMax) all.push(spool?.keep(item) ?? item);
