@@ -2,7 +2,7 @@
 # The jobs of a pipeline that deploys the files of this folder to proa. Requires git, jq, curl and age.
 #
 #   pipeline.sh install                        downloads proa, with RELEASE_URL, RELEASE_VERSION and RELEASE_SHA256
-#   pipeline.sh plan ENVIRONMENT               lists the changes; exits with 6 if they would take back a hotfix
+#   pipeline.sh plan ENVIRONMENT               lists the changes; exits with 6 if the deployment would be refused
 #   pipeline.sh deploy ENVIRONMENT [REVISION]  applies the files, runs check.sh, and undoes the apply if the check fails;
 #                                              with the revision of a plan, overwrites the hotfixes of that plan
 #   pipeline.sh drift ENVIRONMENT              exits with 7 if the stored keys differ from the files
@@ -16,7 +16,7 @@ main() {
   PATH=$PWD/.bin:$PATH
   case ${1:-}:$# in
     install:1) install_proa ;;
-    plan:2) load "$2" && apply --dry-run --quiet --fail-on-hotfix ;;
+    plan:2) load "$2" && apply --dry-run --quiet ;;
     drift:2) load "$2" && apply --dry-run --quiet --exit-code ;;
     deploy:2 | deploy:3)
       # The lock keeps another deployment from changing the keys during the check.
@@ -54,15 +54,13 @@ apply() {
 }
 
 deploy() {
-  if [ -n "$1" ]; then guard=--if-rev=$1; else guard=--fail-on-hotfix; fi
+  set -- ${1:+--if-rev "$1"}
   commit=$(git log -1 --abbrev=12 --format='%h %s')
   # A message has at most 512 bytes, and a character at most 4.
   message=$(printf '%s\n' "$commit" | jq --raw-input --raw-output '.[:120]')
 
-  apply "$guard" --dry-run --quiet # for the log, because the apply prints JSON
-  plan=$(apply "$guard" --dry-run --json)
-  # With --fail-on-hotfix, the apply would also adopt the hotfixes that the files keep, and an undo would not revert that.
-  result=$(apply --if-rev "$(printf '%s\n' "$plan" | jq .revision)" --message "$message" --json) || {
+  apply "$@" --dry-run --quiet # for the log, because the apply prints JSON
+  result=$(apply "$@" --message "$message" --json) || {
     status=$?
     printf '%s\n' "$result" >&2
     exit "$status"
@@ -70,15 +68,13 @@ deploy() {
   printf '%s\n' "$result" | jq --raw-output '"deployed rev=\(.revision)"'
 
   sh check.sh "$environment" || undo
-  # Adopts those hotfixes. A newer hotfix prevents that, and is only reported.
-  apply --fail-on-hotfix --message "$message" --quiet || true
 }
 
 undo() {
   revert=$(printf '%s\n' "$result" | jq --raw-output '.undo // empty')
   [ -n "$revert" ] || fail "the check failed, and the deployment has no changes to undo"
   # proa has quoted the words of its command. The message stays in a variable, so the shell never parses its text.
-  eval "$revert --atomic --as-deployment --message \"Undo \$message\"" ||
+  eval "$revert --as-deployment --message \"Undo \$message\"" ||
     fail "the check failed, and so did the undo: the deployment may still be in effect"
   fail "the check failed, so the deployment was undone"
 }
