@@ -1,5 +1,6 @@
 /** `proa role`: roles and their permissions. */
 import { keyEncoding } from "../../input/key_encoding.ts";
+import { allowEmptyPrefix } from "../../input/prefix_checks.ts";
 import { command, option, optional, required, yesFlag } from "../../parser/command.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, text } from "../../parser/values.ts";
@@ -8,7 +9,7 @@ const name = required(text, "the name of the role");
 const key = optional(text, "a key, or the start of a range");
 const end = optional(text, "the end of the range, exclusive");
 const keyOptions = {
-  prefix: prefixOption("all keys with this prefix; without a value, KEY is the prefix; '' is every key"),
+  prefix: prefixOption("all keys with this prefix; without a value, KEY is the prefix"),
   lock: option("name", text, "the lock, semaphore or election with this name"),
   lease: option("id", integer(1), "the keys that are now attached to this lease"),
   keyEncoding,
@@ -31,12 +32,12 @@ const grant = command({
     "Replaces the role's permission on exactly these keys, if it has one. A user has the permissions of all of its " +
     "roles. With --lock, ACCESS defaults to readwrite, which a holder needs; read lets a user list or observe the lock.",
   args: { name, access: optional(choice("read", "write", "readwrite"), "read, write or readwrite"), key, end },
-  options: keyOptions,
+  options: { ...keyOptions, allowEmptyPrefix },
   examples: [
     { command: "proa role grant app readwrite app/ --prefix", description: "all keys that begin with app/" },
     { command: "proa role grant app read motd", description: "one key" },
     { command: "proa role grant app --lock nightly", description: "its users can take the lock nightly" },
-    { command: "proa role grant audit read '' --prefix", description: "every key" },
+    { command: "proa role grant audit read --prefix '' --allow-empty-prefix", description: "every key" },
   ],
 });
 

@@ -2,6 +2,7 @@
 import type { Context } from "../../context.ts";
 import { parseBound, parseKey } from "../../input/key_encoding.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
+import { rejectEmptyPrefix } from "../../input/prefix_checks.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
@@ -33,6 +34,9 @@ export async function grant({ access: given, ...keys }: RequestOf<"role grant">,
   if (access === undefined)
     throw usageError("role grant", "the access is missing", "specify read, write or readwrite, or --lock NAME");
   checkOneTarget("grant", keys);
+  rejectEmptyPrefix("role grant", keys.prefix === true ? keys.key : keys.prefix, keys);
+  if (keys.key === "" && keys.end !== undefined && !keys.allowEmptyPrefix)
+    throw usageError("role grant", "the start of the range is empty", "add --allow-empty-prefix if that is intended");
   if (keys.lease === undefined) {
     const ranges = [rangeOf("grant", keys), ...(keys.lock === undefined ? [] : [{ key: periodKey(keys.lock) }])];
     await change(keys, { grant: ranges.map((range) => ({ access, ...spaceOf(context), ...range })) }, context);

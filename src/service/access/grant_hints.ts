@@ -160,11 +160,11 @@ function grantArguments(grant: Right): readonly string[] {
 
 /** A range without an end needs the empty prefix. */
 function rangeArguments({ start, end }: KeyRange): readonly string[] {
-  if (end === null || end.length === 0) return ["--prefix", ""];
+  if (end === null || end.length === 0) return ["--prefix", "", "--allow-empty-prefix"];
   if (Buffer.compare(successor(start), end) === 0) return keyArguments([start]);
   return isSameRange(prefixRange(start), { start, end })
     ? ["--prefix", ...keyArguments([start])]
-    : keyArguments([start, end]);
+    : [...keyArguments([start, end]), ...(start.length === 0 ? ["--allow-empty-prefix"] : [])];
 }
 
 function keyArguments(keys: readonly Uint8Array[]): readonly string[] {

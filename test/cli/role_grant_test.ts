@@ -1,0 +1,50 @@
+/** The changes of users and roles that must fail, because a name or a prefix is not what the administrator meant. */
+import { expect, test } from "bun:test";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { proa } from "./in_process.ts";
+
+test("a grant with an empty prefix or start needs --allow-empty-prefix", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const run = (...words: string[]) => proa([...words, "-e", endpoint]);
+    await run("role", "add", "app");
+    const targets = [
+      ["--prefix", ""],
+      ["", "--prefix"],
+      ["", "m"],
+    ];
+    for (const keys of targets) {
+      const { status, stderr } = await run("role", "grant", "app", "read", ...keys);
+      expect([keys, status, stderr]).toEqual([keys, 2, expect.stringContaining("--allow-empty-prefix")]);
+    }
+    expect(JSON.parse((await run("role", "show", "app", "--json")).stdout).rights).toEqual([]);
+    for (const keys of targets)
+      expect((await run("role", "grant", "app", "read", ...keys, "--allow-empty-prefix")).status).toBe(0);
+    expect((await run("role", "revoke", "app", "--prefix", "")).status).toBe(0);
+  }));
+
+test("a mistyped user, role, permission or space fails", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const run = (line: string) => proa([...line.split(" "), "-e", endpoint]);
+    for (const line of [
+      "role add app",
+      "role add other",
+      "role grant app read a/ --prefix",
+      "user add ada --no-password",
+    ])
+      expect((await run(line)).status).toBe(0);
+    const accepted: string[] = [];
+    for (const line of [
+      ...["user rm adda --yes", "user passwd adda --no-password", "user add bob --no-password --role ap"],
+      ...[
+        "user grant adda app",
+        "user grant ada ap",
+        "user revoke adda app",
+        "user revoke ada ap",
+        "user revoke ada other",
+      ],
+      ...["role rm ap --yes", "role grant ap read a", "role revoke ap a/ --prefix", "role revoke app b/ --prefix"],
+      ...["role revoke app a/", "role revoke app --lock a", "role revoke app a/ --prefix --space typo"],
+    ])
+      if ((await run(line)).status === 0) accepted.push(line);
+    expect(accepted).toEqual([]);
+  }));
