@@ -70,13 +70,14 @@ export function withoutContext({ current, contexts }: Contexts, name: string): C
 }
 
 /**
- * Adds or replaces a context whose `ca`, `cert` and `key` are PEM texts, and selects it. The files go to the directory
+ * Adds or replaces a context whose `ca`, `cert` and `key` are PEM texts. The files go to the directory
  * `contexts/NAME`, or to `contexts/NAME+2` and so on if another context uses that directory.
  */
 export function withImportedContext(
   before: Contexts,
   env: Environment,
   { name, ...imported }: SavedContext & { readonly name: string },
+  { use }: { readonly use: boolean },
 ): ContextsChange {
   const others = withoutContext(before, name);
   const first = directoryOf(env, name);
@@ -91,7 +92,7 @@ export function withImportedContext(
   };
   const { ca, cert, key } = imported;
   const paths = { ca: store("ca.crt", ca), key: store("client.key", key), cert: store("client.crt", cert) };
-  return { ...withSavedContext(before, name, { ...imported, ...paths }, { use: true }), files };
+  return { ...withSavedContext(before, name, { ...imported, ...paths }, { use }), files };
 }
 
 /** Whether `settings` use the files that were imported as the context `name`. */

@@ -96,7 +96,7 @@ test("imports UTF-16 with CRLF, keeps the key private, and deletes it with the c
     const { key = "" } = readContexts(env).contexts.get("ada@proa") ?? {};
     expect([readFileSync(key, "utf8"), statSync(key).mode & 0o777]).toEqual([connection.key, 0o600]);
 
-    const plain = connectionText({ name: "ada@proa", endpoints: ["other:1"] });
+    const plain = connectionText({ name: "ada@proa", endpoints: connection.endpoints });
     expect((await proa(["context", "import", "-"], { env, stdin: plain })).status).toBe(6);
     expect((await proa(["context", "import", "-", "--name", "Other"], { env, stdin: sample })).status).toBe(0);
     expect(readContexts(env).current).toBe("Other");
@@ -163,35 +163,38 @@ test("rejects an invalid file with the reason", () => {
   expect(parseConnection(changed({ later: true }), "file")).toEqual(connection);
 });
 
-test("a replacement keeps the space of the context that it renews, and warns if it is no renewal", () =>
+test("a replacement renews only a context of the same cluster, and keeps its space and the current context", () =>
   inTempDirectory(async (HOME) => {
     const run = commandsWith({ cwd: HOME, env: { HOME } });
-    const spaceOf = (name: string) => readContexts({ HOME }).contexts.get(name)?.space;
-    const replace = async (changes: Partial<typeof connection>, flags = ""): Promise<string[]> => {
-      const text = connectionText({ ...connection, space: undefined, ...changes });
-      const output = await run(`proa context import - --replace ${flags}`, text);
-      return output.split("\n").filter((line) => line !== "" && !line.startsWith("imported context"));
-    };
-    const [moved, withoutFiles] = [["https://127.0.0.1:24003"], { ca: undefined, cert: undefined, key: undefined }];
-    expect(await replace({ space: "shop" })).toEqual([]);
-    // The CA identifies a cluster that has moved, and an endpoint identifies one with another CA.
-    for (const [changes, ...warnings] of [
-      [{}],
-      [{ endpoints: moved }, "had other endpoints"], // or two clusters share a CA
-      [{ endpoints: moved, ...withoutFiles, user: "ada" }],
-    ]) {
-      const expected = ["keeps its space shop", ...warnings].map((text) => expect.stringContaining(text));
-      expect(await replace(changes)).toEqual(expected);
-      expect(spaceOf("ada@proa")).toBe("shop");
-    }
-    expect([await replace({ endpoints: moved, space: "default" }), spaceOf("ada@proa")]).toEqual([[], "default"]);
+    const saved = () => readContexts({ HOME });
+    const replace = (changes: Partial<typeof connection>, flags = ""): Promise<string> =>
+      run(`proa context import - --replace ${flags}`, connectionText({ ...connection, space: undefined, ...changes }));
+    const hosts = (names: string) => ({ endpoints: names.split("").map((name) => `https://${name}:5001`) });
+    const otherCa = { ca: undefined, cert: undefined, key: undefined, user: "ada" };
+    await replace({ ...hosts("abc"), space: "shop" });
+    await replace(hosts("xyz"), "--name staging");
+    expect(saved().current).toBe("ada@proa");
 
-    expect(await replace({ space: "shop" }, "--name app")).toEqual([expect.stringContaining("add --name ada@proa")]);
-    expect(await replace({ user: "bob" }, "--name app")).toEqual([expect.stringContaining("that of the user ada")]);
-    expect(spaceOf("app")).toBeUndefined();
-    const staging = { ...withoutFiles, endpoints: ["https://staging:1"], user: "ada" };
-    expect(await replace(staging)).toEqual([expect.stringContaining("another cluster, at https://127.0.0.1:24003")]);
-    expect(spaceOf("ada@proa")).toBeUndefined();
+    const before = saved();
+    // A restored copy has the same CA, and a host may have moved to another cluster.
+    for (const changes of [hosts("d"), { ...hosts("cde"), ...otherCa }])
+      expect(await replace(changes)).toMatch(/another cluster.*proa context rm ada@proa/s);
+    expect(await replace(hosts("xyz"))).toMatch(/another cluster.*add --name staging/s);
+    expect(await replace({ ...hosts("xyz"), name: "other" })).toMatch(/does not exist.*add --name staging/s);
+    expect(saved()).toEqual(before);
+
+    for (const [choice, changes] of [
+      ["staging", hosts("ade")],
+      ["--none", { ...hosts("adf"), ...otherCa }],
+    ] as const) {
+      await run(`proa context use ${choice}`);
+      const { current } = saved();
+      expect(await replace(changes)).toMatch(/keeps its space shop.*imported context ada@proa: /s);
+      expect(saved().current).toBe(current);
+      expect(saved().contexts.get("ada@proa")).toMatchObject({ endpoints: changes.endpoints, space: "shop" });
+    }
+    await replace({ ...hosts("adf"), space: "default" });
+    expect(saved().contexts.get("ada@proa")?.space).toBe("default");
   }));
 
 test("the contexts of different users have different names", () => {

@@ -111,12 +111,33 @@ test(
 );
 
 test(
-  "an export for a user with a password warns of the private key that the nodes require",
-  withEmbeddedHosts(async (a, _, laptop) => {
+  "an export for a user with a password fails if the nodes require the certificate of root",
+  withEmbeddedHosts(async (a) => {
     await a.init("--client-certs required");
     await a.admin.addUser({ name: "ada", password: "secret" });
-    await a.fails("proa context export ada.json -q --user ada:secret --with-password", 0, "the private key of root");
-    expect(await laptop.ok(`proa context import ${a.home}/ada.json -q && proa whoami`)).toContain("ada");
+    await a.fails("proa context export ada.json --user ada:secret --with-password", 2, "use --for ada");
+    expect(readdirSync(a.home)).not.toContain("ada.json");
+  }),
+);
+
+test(
+  "a new cluster and a restored copy keep the current context",
+  withEmbeddedHosts(async (a, laptop) => {
+    await a.init();
+    await laptop.ok(`HOME=${a.home} proa context export | proa context import -`);
+    await laptop.ok(
+      `proa backup save backup && proa backup restore backup --data drill --id 1 --servers 1,${laptop.at}`,
+    );
+    for (const [flags, name] of [
+      ["--existing --data ~/drill", "proa-2"],
+      ["--data ~/new", "proa-3"],
+    ]) {
+      await laptop.init(flags);
+      await laptop.logs(`proa context use ${name}`);
+      const { current, contexts } = JSON.parse(await laptop.ok("proa context ls --json"));
+      expect([current, contexts[0].endpoints]).toEqual(["proa", [`https://${a.service}`]]);
+      await laptop.kill();
+    }
   }),
 );
 
@@ -144,7 +165,7 @@ test(
     await a.admin.addUser({ name: "ada", password, roles: ["root"] });
     await a.admin.createSpace({ name: "shop" });
     const file = await a.ok("proa context export --for ada --space shop --days 2");
-    const withPassword = await a.ok(`proa context export --user 'ada:${password}' --with-password`);
+    const withPassword = JSON.stringify({ ...JSON.parse(file), user: "ada", password });
     Object.assign(job.options.env, { PROA_CONNECTION: btoa(file), HOME: `${job.home}/missing`, TMPDIR: job.home });
     let printed = "";
     const output = async (line: string, exit = 0): Promise<string> => {

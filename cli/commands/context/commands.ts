@@ -66,7 +66,9 @@ const importFile = command({
   args: { file: required(pathText, "a file from proa context export or its base64, or - for stdin") },
   options: {
     name: option("name", newName, "the name of the context", { defaultText: "the name in the file" }),
-    replace: flag("replace an existing context of this name; for the same user and cluster, it keeps its space"),
+    replace: flag(
+      "renew the context of this name, which must lead to the same cluster; keeps its space, and does not change the current context",
+    ),
   },
   examples: [
     { command: "proa context import prod.json", description: "later commands go to this cluster" },

@@ -18,7 +18,7 @@ import { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
-import { quoteWord, optionWords, operandWords } from "../../../src/lib/shell_quote.ts";
+import { quoteWord, operandWords } from "../../../src/lib/shell_quote.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 import { readSigner, signCertificate } from "../../../src/net/tls/ca_files.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
@@ -29,7 +29,6 @@ import { normalSerial } from "../../../src/net/tls/serial_number.ts";
 import { featureLevels } from "../../../src/wire/mod.ts";
 import { signedInUser } from "../../client/contexts.ts";
 import { givenCredentials } from "../../../src/client/contexts.ts";
-import { connectedText } from "../../client/suggested_commands.ts";
 
 type ExportRequest = RequestOf<"context export">;
 
@@ -124,7 +123,7 @@ async function ownCredentials(
   };
 }
 
-/** On a host, the certificate is that of root. The file of another user gets it only if no connection works without it. */
+/** On a host, the certificate is that of root, so the file of another user never gets it. */
 async function certificateFor(user: string | undefined, tls: TlsPaths, context: Context): Promise<Credentials> {
   const { cert, key } = readMaterial(tls);
   const owner = cert && certificateDetails(parseCertificate(cert, "the client certificate")).name;
@@ -137,11 +136,10 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
     client.tryCall(endpoint, "GET /v1/auth", {}, nodeTimeoutMsMax),
   );
   if ((await Promise.all(probes)).some((response) => response !== null)) return {};
-  warn(
-    `the nodes require a client certificate, so the export holds the private key of ${owner}; ` +
-      `to issue a separate certificate: ${connectedText(proa`context export ${optionWords("for", user)}`, context)}`,
-  );
-  return { cert, key };
+  const reason = `the nodes require a client certificate, and this command has only that of ${owner}`;
+  throw new ProaError("USAGE", `Cannot export a context for ${user}: ${reason}`, {
+    hint: `use --for ${quoteWord(user)} instead of signing in as ${user}; that flag issues a separate certificate`,
+  });
 }
 
 /** A new certificate if the CA's key is available. Otherwise only the name, and commands ask for the password. */
@@ -190,7 +188,7 @@ async function write(connection: Connection, request: ExportRequest, { output, d
   const stream = namesStdout(file) ? null : await OutputStream.open(file, deadline, { isText: true });
   if (stream !== null || namesStdout(file)) {
     if (!restrict(stream?.descriptor ?? 1) && (connection.key ?? connection.password) !== undefined)
-      output.note(`proa: warning: ${exposureWarning}`);
+      rejectExposure(output);
     if (stream === null) out(text);
     else stream.append(Buffer.from(text));
     return output.note(`exported ${name}: ${summary}`);
@@ -202,10 +200,16 @@ async function write(connection: Connection, request: ExportRequest, { output, d
   output.confirmation({ name, file, endpoints }, `wrote ${file}: ${summary}\n${next}`);
 }
 
-const exposureWarning =
-  process.platform === "win32"
-    ? "other users may be able to read the output file; name the file as an argument to make it private"
-    : "other users can read the output file; restrict it with chmod 600";
+/** Windows does not show who may read the file. */
+function rejectExposure(output: Context["output"]): void {
+  if (process.platform === "win32")
+    return output.note(
+      "proa: warning: other users may be able to read the output file; name the file as an argument to make it private",
+    );
+  throw new ProaError("USAGE", "Cannot export credentials: other users can read the output file", {
+    hint: "restrict the file with chmod 600, and repeat the command",
+  });
+}
 
 /** A shell usually creates the target of a redirection readable for all users. Returns false if it stays so. */
 function restrict(descriptor: number): boolean {

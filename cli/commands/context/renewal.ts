@@ -5,51 +5,63 @@
 import { readFileSync } from "node:fs";
 import type { Connection } from "../../../src/client/connection_file.ts";
 import type { Contexts, SavedContext } from "../../../src/client/contexts.ts";
-import { unlessFailed } from "../../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 import { certificateDetails, parseCertificate, parseCertificates } from "../../../src/net/tls/inspect.ts";
 
-export interface Replacement {
-  /** The space of the new context. */
-  readonly space: string | undefined;
-  readonly warnings: readonly string[];
-}
-
 /** Who connects to which cluster, as far as that is known without a request. */
 interface Identity {
   readonly user: string | undefined;
-  /** The endpoints and the fingerprints of the CAs. A move keeps the CA, and a rotation keeps the endpoints. */
-  readonly marks: readonly string[];
+  readonly endpoints: readonly string[];
+  /** The fingerprints of the CAs. */
+  readonly cas: readonly string[];
 }
 
-/** What follows if `connection` replaces the context `name`. A renewal keeps the space, unless the file names one. */
-export function planReplacement({ contexts }: Contexts, name: string, connection: Connection): Replacement {
+/**
+ * Throws unless `connection` may replace the context `name`, or the one named in the file. Returns notes on what else the
+ * user may have meant to renew, or has replaced.
+ */
+export function checkReplacement(
+  { contexts }: Contexts,
+  givenName: string | undefined,
+  connection: Connection,
+): readonly string[] {
+  const name = givenName ?? connection.name;
   const imported = identityOf(connection);
-  const isSameCluster = ({ marks }: Identity): boolean => marks.some((mark) => imported.marks.includes(mark));
-  const isRenewed = (saved: Identity): boolean => isSameCluster(saved) && saved.user === imported.user;
-  const replaced = contexts.get(name);
-  const former = replaced && savedIdentityOf(replaced);
-  if (replaced && former && isRenewed(former) && imported.user !== undefined) {
-    // Two clusters may share a CA, which looks like a move.
-    const hasMoved = !replaced.endpoints.some((endpoint) => connection.endpoints.includes(endpoint));
-    const warning = `the replaced context ${name} had other endpoints: ${replaced.endpoints.join(",")}`;
-    return { space: connection.space ?? replaced.space, warnings: hasMoved ? [warning] : [] };
+  const saved = new Map([...contexts].map(([each, context]) => [each, savedIdentityOf(context)]));
+  const replaced = saved.get(name);
+  const twins = [...saved]
+    .filter(([each, other]) => each !== name && other.user === imported.user && isSameCluster(other, imported))
+    .map(([each]) => each);
+  const [twin] = twins;
+  const toRenew = (other: string): string => `to renew the context ${other}, add ${quoteLine(["--name", other])}`;
+  if (replaced !== undefined && !isSameCluster(replaced, imported)) {
+    const reason = `it leads to another cluster, at ${replaced.endpoints.join(",")}`;
+    throw new ProaError("ALREADY_EXISTS", `Cannot replace the context ${name}: ${reason}`, {
+      hint:
+        twin === undefined
+          ? `if that is intended, first run: ${quoteLine(["proa", "context", "rm", name])}`
+          : toRenew(twin),
+    });
   }
+  if (replaced === undefined && givenName === undefined && twin !== undefined)
+    throw new ProaError("NOT_FOUND", `Cannot replace the context ${name}: it does not exist`, { hint: toRenew(twin) });
+  if (replaced?.user !== undefined && replaced.user !== imported.user)
+    return [`the replaced context ${name} was that of the user ${replaced.user}`];
+  return imported.user === undefined
+    ? []
+    : twins.map((other) => `the same user has another context: ${toRenew(other)}`);
+}
 
-  const warnings: string[] = [];
-  if (replaced && former && !isSameCluster(former))
-    warnings.push(`the replaced context ${name} led to another cluster, at ${replaced.endpoints.join(",")}`);
-  else if (former?.user !== undefined)
-    warnings.push(`the replaced context ${name} was that of the user ${former.user}`);
-  else if (replaced?.space !== undefined && connection.space === undefined)
-    warnings.push(`the replaced context ${name} had the space ${replaced.space}, and now has the space default`);
-  for (const [other, saved] of contexts) {
-    if (other === name || imported.user === undefined || !isRenewed(savedIdentityOf(saved))) continue;
-    const flags = quoteLine(["--name", other]);
-    warnings.push(`the context ${other} has the same user and cluster, and was not renewed: to renew it, add ${flags}`);
-  }
-  return { space: connection.space, warnings };
+/**
+ * A shared CA is not enough, because a restored copy has it too. A rotation replaces the CA and keeps most endpoints,
+ * whereas a single shared endpoint may be a host that has moved to another cluster.
+ */
+function isSameCluster(one: Identity, other: Identity): boolean {
+  const shared = one.endpoints.filter((endpoint) => other.endpoints.includes(endpoint)).length;
+  if (shared > 0 && one.cas.some((ca) => other.cas.includes(ca))) return true;
+  return 2 * shared > Math.min(one.endpoints.length, other.endpoints.length);
 }
 
 function savedIdentityOf({ endpoints, user, ca, cert }: SavedContext): Identity {
@@ -69,6 +81,7 @@ function identityOf({
   const authorities = unlessFailed(() => parseCertificates(ca, "a context")) ?? [];
   return {
     user: user ?? owner ?? undefined,
-    marks: [...endpoints, ...authorities.map(({ fingerprint256 }) => fingerprint256)],
+    endpoints: endpoints.map((endpoint) => endpoint.replace(/^https?:\/\//, "")),
+    cas: authorities.map(({ fingerprint256 }) => fingerprint256),
   };
 }

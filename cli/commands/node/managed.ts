@@ -68,7 +68,11 @@ export function warnIfOtherContext(endpoint: string, env: Environment, logger: L
   // The commands themselves report a malformed contexts file.
   const { context, endpoints = [] } = unlessFailed(() => withContext({}, { env, name: undefined })) ?? {};
   if (context === undefined || endpoints.includes(endpoint)) return;
-  const hint = "to reach this node, run proa context use --none";
+  logOtherContext(context, "--none", logger);
+}
+
+function logOtherContext(context: string, choice: string, logger: Logger): void {
+  const hint = `to reach this node, run proa context use ${quoteWord(choice)}`;
   logger.log("warn", "commands use the current context", { context, hint });
 }
 
@@ -84,7 +88,7 @@ function tokenSource({ tokenFile }: NodeValues, flags: ManagedFlags, env: Enviro
   return () => readTokenFile(tokenFile);
 }
 
-/** Updates the context that uses this node's files, or adds one. The context of another cluster is never replaced. */
+/** Updates the context that uses this node's files, or adds one. Neither the context of another cluster nor the choice of the current context is replaced. */
 function saveAdministratorContext(
   { cluster, isNewCluster, ...connection }: AdministratorAccess,
   store: ContextStore,
@@ -98,10 +102,12 @@ function saveAdministratorContext(
     for (let number = 2; contexts.has(name) && !isSameFile(contexts.get(name)?.cert, connection.cert); number++)
       name = `${cluster}-${number}`;
     Object.assign(saved, { name, isNew: !contexts.has(name) });
-    return withSavedContext(all, name, { ...contexts.get(name), ...connection }, { use: isNewCluster });
+    const use = isNewCluster && all.current === null;
+    return withSavedContext(all, name, { ...contexts.get(name), ...connection }, { use });
   });
   if (saved.isNew)
     logger.log("info", "administrator context saved", { context: saved.name, current: current === saved.name });
+  if (isNewCluster && current !== null && current !== saved.name) logOtherContext(current, saved.name, logger);
 }
 
 /** After a move of the data directory, redirects the contexts that use its former `pki` directory to the new one. */
