@@ -1,11 +1,18 @@
-/** Selects a command's endpoints: the given ones, else those of this user's running demo, else the default ports. */
+/** Selects a command's endpoints: the given ones, else the default ports if they have a node, else this user's demo. */
 import { defaultEndpoints } from "../../src/api/endpoints.ts";
-import { demoServices } from "../../src/demo/demo_services.ts";
+import { demoServices, hasDefaultPort } from "../../src/demo/demo_services.ts";
 import type { Context } from "../context.ts";
 
 /** The endpoints of this command, at least one. */
 export function endpointsOf(context: Pick<Context, "globals" | "env">): readonly string[] {
   return explicitEndpoints(context) ?? demoServices(context.env)?.endpoints ?? defaultEndpoints;
+}
+
+/** Notices a node that has started beside the demo. A demo on the default ports needs no request. */
+export async function preferRealNode({ globals, env }: Pick<Context, "globals" | "env">): Promise<void> {
+  const demo = globals.endpoints === null ? demoServices(env) : null;
+  if (demo === null || hasDefaultPort(demo)) return;
+  await (await import("../../src/demo/real_node.ts")).recordRealNode(env);
 }
 
 /** The endpoints from `--endpoints` or PROA_ENDPOINTS; null if neither is set. */

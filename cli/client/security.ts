@@ -7,7 +7,7 @@ import { hasSecureScheme } from "../../src/api/endpoints.ts";
 import { plainHttp, type Security } from "../../src/client/security.ts";
 import { demoDirectory, demoTlsPaths } from "../../src/demo/paths.ts";
 import type { TlsPaths } from "../../src/net/tls/credentials.ts";
-import { demoServices } from "../../src/demo/demo_services.ts";
+import { demoServices, runningDemoServices } from "../../src/demo/demo_services.ts";
 
 const noFiles: TlsPaths = { ca: null, cert: null, key: null };
 
@@ -16,7 +16,7 @@ export function tlsPathsOf(context: Pick<Context, "globals" | "env">): TlsPaths 
   const { globals, env } = context;
   if (globals.tls !== undefined) return globals.tls;
   const explicit = explicitEndpoints(context) ?? [];
-  const demo = demoServices(env);
+  const demo = globals.endpoints === null ? demoServices(env) : runningDemoServices(env);
   const isDemo = demo?.isSecure === true && explicit.every((endpoint) => demo.endpoints.includes(endpoint));
   if (isDemo) return demoTlsPaths(demoDirectory(env) ?? "");
   return globals.endpoints?.some((endpoint) => hasSecureScheme(endpoint) === true) === true ? noFiles : null;

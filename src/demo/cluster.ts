@@ -18,7 +18,7 @@ import type { NodeFile } from "../host/node_file.ts";
 import { findNode, killNode, stopNode, stopMs } from "../host/node_process.ts";
 import { nodeIsSettled, nodeView, type NodeView } from "./node_view.ts";
 import { processIsPaused, signalProcess } from "../host/processes.ts";
-import { demoTlsPaths } from "./paths.ts";
+import { demoClusterName, demoTlsPaths } from "./paths.ts";
 import { formatHostPort, formatServers, type ServerAddress } from "../api/server_list.ts";
 import { type NodeChild, spawnNode } from "./spawn.ts";
 import { wrapWriteErrors } from "../lib/system_errors.ts";
@@ -46,8 +46,6 @@ export interface StartFailure {
   readonly log: readonly string[];
 }
 
-/** The cluster name of all local clusters. */
-const clusterName = "demo";
 /** The number of log lines that are shown when a node fails. */
 const failureLogLines = 10;
 /** How many milliseconds a start waits for a majority while injected faults may prevent one. */
@@ -193,7 +191,7 @@ export class LocalCluster {
     const { servers, mode, transport, secure = false } = file;
     const etcdPort = etcdPorts(file)[id - 1];
     const command = [...this.runtime.self, "node", "start", "--id", String(id), "--servers", formatServers(servers)];
-    command.push("--data", this.layout.nodeDirectory(id), "--cluster", clusterName, "--transport", transport);
+    command.push("--data", this.layout.nodeDirectory(id), "--cluster", demoClusterName, "--transport", transport);
     for (const flag of flags) command.push(flag);
     if (secure) command.push("--cert", join(this.layout.tlsDirectory, `node-${id}.crt`));
     if (etcdPort !== undefined) command.push("--etcd-port", String(etcdPort));
@@ -259,7 +257,7 @@ export class LocalCluster {
 
   /** Stops all nodes, including those of other commands, and records that the cluster is down. */
   async stopAll(): Promise<void> {
-    rmSync(this.layout.endpointsFile, { force: true });
+    for (const path of [this.layout.endpointsFile, this.layout.realNodeFile]) rmSync(path, { force: true });
     const file = this.file();
     if (file !== null) writeClusterFile(this.layout, { ...file, mode: "down" });
     await this.stopChildren(); // some may not have opened their data directory yet

@@ -1,7 +1,7 @@
 /** Finds the endpoints of the user's running demo. */
-import { readFileSync } from "node:fs";
-import { isEndpoint, hasSecureScheme } from "../api/endpoints.ts";
-import { demoEndpointsFile } from "./paths.ts";
+import { existsSync, readFileSync } from "node:fs";
+import { defaultEndpoints, isEndpoint, hasSecureScheme } from "../api/endpoints.ts";
+import { demoEndpointsFile, realNodeFile } from "./paths.ts";
 import type { PathEnvironment } from "../host/state_paths.ts";
 import { orNull } from "../lib/system_errors.ts";
 
@@ -10,8 +10,19 @@ export interface DemoServices {
   readonly isSecure: boolean;
 }
 
-/** The endpoints that a running demo has recorded; null if no demo runs or its file is malformed. */
+/** The demo for a client without endpoints; null if none runs, or if a node on a default port takes precedence. */
 export function demoServices(env: PathEnvironment): DemoServices | null {
+  const demo = runningDemoServices(env);
+  return demo === null || existsSync(realNodeFile(env) ?? "") ? null : demo;
+}
+
+/** A demo takes a default port only if all of them are free. */
+export function hasDefaultPort({ endpoints }: DemoServices): boolean {
+  return endpoints.some((endpoint) => defaultEndpoints.includes(endpoint));
+}
+
+/** The endpoints that a running demo has recorded; null if no demo runs or its file is malformed. */
+export function runningDemoServices(env: PathEnvironment): DemoServices | null {
   const path = demoEndpointsFile(env);
   if (path === null) return null;
   const text = orNull(() => readFileSync(path, "utf8")) ?? ""; // absent or unreadable: no demo of ours

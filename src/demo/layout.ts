@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { orNull } from "../lib/system_errors.ts";
-import { demoTlsDirectory } from "./paths.ts";
+import { demoTlsDirectory, realNodeName } from "./paths.ts";
 import type { DataFileName } from "../storage/mod.ts";
 
 export class Layout {
@@ -17,6 +17,10 @@ export class Layout {
   /** The service ports, one `host:port` a line, while the cluster runs: the default endpoints of every command. */
   get endpointsFile(): string {
     return join(this.directory, "endpoints");
+  }
+
+  get realNodeFile(): string {
+    return join(this.directory, realNodeName);
   }
 
   /** The history of the prompt, one command per line. */
@@ -71,7 +75,13 @@ export class Layout {
     for (const name of this.names()) {
       if (/^n[1-9][0-9]*(\.log)?$/.test(name)) rmSync(join(this.directory, name), { recursive: true, force: true });
     }
-    const files = [this.clusterFile, this.endpointsFile, this.historyFile, join(this.directory, "lock")];
+    const files = [
+      this.clusterFile,
+      this.endpointsFile,
+      this.realNodeFile,
+      this.historyFile,
+      join(this.directory, "lock"),
+    ];
     for (const path of [...files, this.requestDirectory, this.faultsDirectory, this.tlsDirectory]) {
       rmSync(path, { recursive: true, force: true });
     }

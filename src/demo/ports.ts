@@ -4,6 +4,7 @@ import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import process from "node:process";
+import { defaultEndpoints } from "../api/endpoints.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { portMax, type ServerAddress, servicePortOffset } from "../api/server_list.ts";
@@ -44,9 +45,11 @@ export async function planPorts(
 ): Promise<PortPlan> {
   let taken = skipped === 0 ? null : ((await firstBusyPort(serversFrom(firstPort, count), transport)) ?? firstPort);
   for (let block = skipped; block < blocksMax; block++) {
-    const servers = serversFrom(firstPort + block * blockStep, count);
-    const busy = await firstBusyPort(servers, transport);
-    if (busy === null) return { servers, taken };
+    const port = firstPort + block * blockStep;
+    // Clients try all default ports, so a small demo must not share them with the nodes of another cluster.
+    const needed = port === firstReplicatePort ? Math.max(count, defaultEndpoints.length) : count;
+    const busy = await firstBusyPort(serversFrom(port, needed), transport);
+    if (busy === null) return { servers: serversFrom(port, count), taken };
     taken ??= busy;
   }
   const last = firstPort + blocksMax * blockStep - 1;

@@ -50,7 +50,12 @@ export class LocalDemo {
   }
 
   get environment(): Record<string, string | undefined> {
-    return { PROA_TIMEOUT: "30s", PROA_DEMO_PORT: String(this.firstPort), XDG_STATE_HOME: this.home };
+    return {
+      PROA_TIMEOUT: "30s",
+      PROA_DEMO_PORT: String(this.firstPort),
+      TEST_PROA_REAL_NODE: "ignore",
+      XDG_STATE_HOME: this.home,
+    };
   }
 
   /** The object that a command line prints with `--json`. */
@@ -62,7 +67,7 @@ export class LocalDemo {
   /** Runs a command line, split at blanks. */
   async proa(line: string): Promise<Finished> {
     const finished = await this.execute(line.split(" "), { env: this.environment });
-    return { ...finished, stderr: withoutPortWarning(finished.stderr) };
+    return finished;
   }
 
   async status(): Promise<DemoStatus> {
@@ -124,11 +129,6 @@ export class Terminal {
  */
 export function randomDemoPort(): number {
   return 7001 + 2000 * randomInt(4) + 10 * randomInt(100);
-}
-
-/** A server on this machine may hold the default ports. hints_test.ts checks this warning in a network namespace. */
-export function withoutPortWarning(text: string): string {
-  return text.replace(/^warning: using the demo at .*\n/gm, "");
 }
 
 /** Runs `body` with a demo that is stopped and deleted afterwards. */

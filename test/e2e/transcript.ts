@@ -20,7 +20,6 @@ import { withS3Mock } from "../helpers/s3_mock.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
-import { withoutPortWarning } from "./local_demo.ts";
 
 export const transcripts = ["verbs.txt", "other_verbs.txt", "routes.txt"];
 
@@ -102,7 +101,7 @@ function indented(lines: readonly string[]): string {
 /** What came of a step, as it would stand in a transcript. */
 function linesOf(results: string, at: number, shell: Finished): readonly string[] {
   const read = (what: string): readonly string[] => {
-    const text = withoutPortWarning(readFileSync(join(results, `${at}.${what}`), "utf8"));
+    const text = readFileSync(join(results, `${at}.${what}`), "utf8");
     return text.split("\n").filter((line) => line !== "");
   };
   try {

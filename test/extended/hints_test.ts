@@ -134,20 +134,3 @@ test.skipIf(noTerminal !== null)(
       }
     }),
 );
-
-const noNamespace = missing(["unshare", "ip"], { root: true });
-
-test.skipIf(noNamespace !== null)(
-  `a command warns if the demo shadows a node on the default port${leftOut(noNamespace)}`,
-  () =>
-    withDemo(async (demo) => {
-      const printed = await shellOf(demo).ok(`unshare -n sh -c 'ip link set lo up; unset PROA_DEMO_PORT
-      proa node start --data real >log 2>&1 &
-      proa wait ready -q; proa demo up --nodes 1 -q
-      proa put a 1; proa put a 1 -e 127.0.0.1:5001
-      kill $!; wait; proa put a 1'`);
-      expect(printed).toMatch(
-        /^warning: using the demo at 127.0.0.1:5011, not the server at 127.0.0.1:5001.*\nok rev=2\nok rev=2\nok rev=3\n$/,
-      );
-    }),
-);

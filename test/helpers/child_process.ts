@@ -42,6 +42,7 @@ export const fixedEnvironment = {
   ...(isInTestRunner && { ...seldomCompiled, ...goSettings }),
   ...(isInTestRunner && process.env["ALL_SETUPS"] !== "1" && singleThreaded),
   TEST_PROA_WARM_UP: "off",
+  TEST_PROA_REAL_NODE: "ignore",
   HOME: join(tmpdir(), `proa-test-home-${crypto.randomUUID()}`), // no contexts, no demo and no credentials
   XDG_CACHE_HOME: join(homedir(), ".cache"),
   SHELL: "/bin/sh",

@@ -5,7 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import { runsAllSetups, variants } from "../helpers/all_setups.ts";
-import { randomDemoPort, withoutPortWarning } from "../e2e/local_demo.ts";
+import { randomDemoPort } from "../e2e/local_demo.ts";
 import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
@@ -271,7 +271,7 @@ async function commandRuns({ project, nodes }: Scene): Promise<void> {
     try {
       expect(await proa("demo", "up", "--nodes", "1", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
       const put = await proa("kv", "put", "a", "1");
-      expect([put.status, put.stdout, withoutPortWarning(put.stderr)]).toEqual([0, "ok rev=2\n", ""]);
+      expect([put.status, put.stdout, put.stderr]).toEqual([0, "ok rev=2\n", ""]);
       expect(await proa("snapshot", "save", "saved")).toMatchObject({ status: 0 });
       expect(await proa("snapshot", "info", "saved")).toMatchObject({ status: 0 });
       rmSync(join(project, "saved"));

@@ -5,13 +5,16 @@ import { leaderOf, type LocalCluster } from "../../../src/demo/cluster.ts";
 import { faultLine } from "../../../src/faults/fault_text.ts";
 import { readFaults } from "../../../src/demo/fault_files.ts";
 import { etcdPorts } from "../../../src/demo/cluster_file.ts";
+import { recordRealNode } from "../../../src/demo/real_node.ts";
+import { loadVariablesCommand } from "../../../src/lib/shell_quote.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
-import { clientCommand, clusterJson, demoCommand, warnIfOtherCluster } from "./cluster.ts";
+import { clientCommand, clusterJson, demoCommand, isSelected } from "./cluster.ts";
 import { demoDashboardUrl } from "../ui/address.ts";
 import type { StartSuccess } from "./start.ts";
 
-/** Prints the nodes, addresses and suggested commands, as JSON or in at most eight lines. */
+/** Prints the nodes, addresses and suggested commands, as JSON or in a few lines. */
 export async function printBanner(cluster: LocalCluster, started: StartSuccess, context: Context): Promise<void> {
+  await recordRealNode(context.env);
   const states = await cluster.states();
   const dashboard = await dashboardOf(cluster, started);
   const json = {
@@ -31,7 +34,6 @@ export async function printBanner(cluster: LocalCluster, started: StartSuccess, 
       `warning: faults are still active: ${activeFaults}; heal with: ${demoCommand(cluster, "heal", context)}`,
     );
   }
-  warnIfOtherCluster(cluster, started.file, context);
 }
 
 /** The dashboard URL of the first node, ready to open in a browser. */
@@ -61,6 +63,7 @@ function bannerLines(
     ...(etcd.length === 0 ? [] : [`etcd       ${etcd.map((port) => `127.0.0.1:${port}`).join(" ")}`]),
     ...(portTaken === null ? [] : [`           not the default ports, because ${portTaken} is in use`]),
     `data       ${join(directory, "n1")}${servers.length === 1 ? "" : ` to n${servers.length}`}, logs ${file.secure === true ? "and certificates " : ""}in the same directory`,
+    ...(isSelected(file, context) ? [] : [`select     ${loadVariablesCommand(demoCommand(cluster, "env", context))}`]),
     `try        ${client} kv put greeting hello`,
     `           ${demoCommand(cluster, "kill leader", context)}`,
   ];

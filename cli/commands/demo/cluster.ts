@@ -1,19 +1,18 @@
 /** Selects the cluster of a `proa demo` command, and formats the output that these commands share. */
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
-import { explicitEndpoints } from "../../client/endpoints.ts";
+import { endpointsOf } from "../../client/endpoints.ts";
 import { table } from "../../output/table.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { LocalCluster, leaderOf, type NodeState, type StartFailure } from "../../../src/demo/cluster.ts";
 import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
-import { loadVariablesCommand, unsetCommand, quoteWord } from "../../../src/lib/shell_quote.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { faultRows } from "../../../src/faults/fault_text.ts";
 import { faultJson, readFaults } from "../../../src/demo/fault_files.ts";
 import type { Layout } from "../../../src/demo/layout.ts";
 import { demoDirectory, demoTlsPaths } from "../../../src/demo/paths.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
-import { connectionSettings, globalsInContext } from "../../client/contexts.ts";
-import { connectionVariable, needsConnectionVariable } from "../../../src/client/contexts.ts";
+import { globalsInContext } from "../../client/contexts.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
 
 /** The cluster in `dir`, or this user's own. */
@@ -31,10 +30,9 @@ export function demoCommand({ layout }: LocalCluster, words: string, { env }: Co
 }
 
 /** `proa`, with the options that select this cluster if the default is another. */
-export function clientCommand(cluster: LocalCluster, { servers, secure }: ClusterFile, context: Context): string {
-  const isDefaultCluster =
-    isSameFile(demoDirectory(context.env), cluster.layout.directory) && !targetsOtherCluster(servers, context);
-  if (isDefaultCluster) return "proa";
+export function clientCommand(cluster: LocalCluster, file: ClusterFile, context: Context): string {
+  const { servers, secure } = file;
+  if (isSameFile(demoDirectory(context.env), cluster.layout.directory) && isSelected(file, context)) return "proa";
   const { cert } = demoTlsPaths(cluster.layout.directory);
   const certificate = secure === true && cert !== null ? ` --cert ${quoteWord(cert)}` : "";
   return `proa -e ${servers.map(({ service }) => formatHostPort(service)).join(",")}${certificate}`;
@@ -48,37 +46,13 @@ export function clientEnvironment(layout: Layout, { servers, secure }: ClusterFi
   return { ...endpoints, PROA_CA: ca ?? "", PROA_CERT: cert ?? "", PROA_CERT_KEY: key ?? "" };
 }
 
-/** Warns when --endpoints or PROA_ENDPOINTS sends commands to another cluster than this one. */
-export function warnIfOtherCluster(cluster: LocalCluster, { servers }: ClusterFile, context: Context): void {
-  // A demo does not read the variable, which may be invalid.
-  if (
-    needsConnectionVariable(connectionSettings(context.globals, context.env), { env: context.env, name: undefined })
-  ) {
-    const unset = unsetCommand(connectionVariable);
-    return context.output.note(`warning: commands use ${connectionVariable}; to reach this demo: ${unset}`);
-  }
-  if (!targetsOtherCluster(servers, context)) return;
-  if (context.globals.endpoints === null) {
-    context.output.note("warning: commands go to the current context; to reach this demo: proa context use --none");
-    return;
-  }
-  const named = context.globals.endpoints.join(",");
-  const env = demoCommand(cluster, "env", context);
-  context.output.note(
-    context.env["PROA_ENDPOINTS"]
-      ? `warning: PROA_ENDPOINTS=${named} is another cluster, and commands go there; to use this demo: ${loadVariablesCommand(env)}`
-      : `warning: --endpoints ${named} is another cluster; a demo chooses its own ports`,
-  );
-}
-
-/** Whether --endpoints, PROA_ENDPOINTS or the current context names an endpoint outside of the cluster. */
-function targetsOtherCluster(servers: ClusterFile["servers"], context: Context): boolean {
+/** Whether commands without flags go to this demo, and not to a context, to PROA_ENDPOINTS or to a real node. */
+export function isSelected({ servers }: ClusterFile, { globals: given, env }: Context): boolean {
   const demoEndpoints = servers.map(({ service }) => formatHostPort(service));
-  const globals = globalsInContext(context.globals, context.env, undefined);
-  return (
-    explicitEndpoints({ globals })?.every((named) =>
-      demoEndpoints.includes(named.replace(/^localhost:/, "127.0.0.1:")),
-    ) === false
+  const globals = unlessFailed(() => globalsInContext(given, env, undefined)); // a demo does not depend on PROA_CONNECTION
+  if (globals === null) return false;
+  return endpointsOf({ globals, env }).every((named) =>
+    demoEndpoints.includes(named.replace(/^localhost:/, "127.0.0.1:")),
   );
 }
 

@@ -31,7 +31,7 @@ const foreground = command({
   summary: "Run a cluster of three nodes on this machine",
   description:
     "Runs in the foreground and stops its nodes on exit. At a terminal, it shows a prompt for proa commands. " +
-    "After --timeout it exits with 124. Data is kept between runs. Other commands find a running demo without --endpoints. " +
+    "After --timeout it exits with 124. Data is kept between runs. Other commands find a running demo without --endpoints, unless a context is current or a node serves a default port. " +
     "Peer ports start at 4001, or at PROA_DEMO_PORT, and client ports are 1000 higher. If one is in use, " +
     "even by a listener on all addresses, all of them move.",
   options: { nodes, transport, secure, etcdPort, dir },

@@ -11,7 +11,6 @@ import {
   runningDemo,
   type Demo,
   startError,
-  warnIfOtherCluster,
 } from "./cluster.ts";
 import { idsOf, processOf, requireNodes, serverOf } from "./node_arguments.ts";
 import { holdLock, startDeadline } from "./start.ts";
@@ -28,7 +27,6 @@ export async function showStatus({ dir }: RequestOf<"demo status">, context: Con
   context.output.result(json, () => clusterTable(cluster, json));
   const hasFaults = json.faults.length > 0 || json.nodes.some(({ paused }) => paused);
   if (hasFaults) context.output.note(`heal with: ${demoCommand(cluster, "heal", context)}`);
-  warnIfOtherCluster(cluster, file, context);
 }
 
 export function showEnvironment({ shell, dir }: RequestOf<"demo env">, context: Context): void {

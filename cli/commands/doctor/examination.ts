@@ -15,12 +15,12 @@ import { type Examination, isReplica, type ReplicaHash } from "../../../src/doct
 import type { Security } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
-import { demoServices } from "../../../src/demo/demo_services.ts";
+import { runningDemoServices } from "../../../src/demo/demo_services.ts";
 
 /** Throws if no node responds because the endpoints are not client ports. */
 export async function examine(context: Context): Promise<Examination> {
   const endpoints = endpointsOf(context);
-  const demo = demoServices(context.env);
+  const demo = runningDemoServices(context.env);
   const client = clientOf(context);
   let located: LocatedSurvey = { reports: [], silent: [], endpointOf: new Map() };
   const collected = await collect({

@@ -11,7 +11,8 @@ import type { Start } from "../../config/remembered.ts";
 import { productVersion } from "../../version.ts";
 import { serviceManager } from "../../process/service_manager.ts";
 import { firstStopSignal } from "../../process/stop_signals.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { preferRealNode } from "../../client/endpoints.ts";
+import { nullIfFailed, ProaError } from "../../../src/lib/errors.ts";
 import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
 import type { Node } from "../../../src/store/groups/mod.ts";
 import { hasIdentity, isDamage, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
@@ -155,6 +156,9 @@ export async function runNode(
       started.running.defer(
         recordNeeds(node, [...started.ports, values.etcdPort ?? 0], { ...configuration, data: options.data }, logger),
       );
+    // A program that uses the library finds this node only through the record. Commands make that record too.
+    if (flags.allowFaults === undefined)
+      await preferRealNode({ globals: { ...context.globals, endpoints: null }, env }).catch(nullIfFailed);
     if (tellParent) reportToParent(node, options.data, () => hasContext, tellParent);
   }
   const exit = await ended;
