@@ -34,7 +34,7 @@ export interface GatewayOptions {
 const bodyBytesMax = 64 * 1024 * 1024;
 const methods: readonly HttpRequest["method"][] = ["GET", "PUT", "POST", "PATCH", "DELETE"];
 /** Other headers are dropped, so that the browser cannot choose the credentials. */
-const forwardedHeaders = ["accept", "content-type", "if-match", "if-none-match", "last-event-id"];
+const forwardedHeaders = ["accept", "content-type", "idempotency-key", "if-match", "if-none-match", "last-event-id"];
 
 /** No other site may load or frame a response, and a stored value must never run as a document. */
 const securityHeaders = {
