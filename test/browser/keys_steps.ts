@@ -12,7 +12,11 @@ export async function valuesAreHidden(page: Page, demo: LocalDemo): Promise<void
     await page.getByText("1 key at revision").waitFor();
     await page.locator('[data-key="from/shell"]').hover();
   });
-  expect(requests.filter((path) => !/^\/v1\/(nodes|demo|auth|spaces|kv\?.*keys_only=true.*)$/.test(path))).toEqual([]);
+  expect(
+    requests.filter(
+      (path) => !/^\/v1\/(nodes|demo|auth|spaces|kv\?.*keys_only=true.*|history\?(?!.*values).*start=.*)$/.test(path),
+    ),
+  ).toEqual([]);
   await page.locator('[data-key="from/shell"]').click();
   await page.locator(".history li", { hasText: "changed, no author recorded" }).waitFor();
   const secrets = async (): Promise<readonly string[]> =>

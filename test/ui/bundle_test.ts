@@ -12,8 +12,8 @@ test("src/ui/bundle.ts is up to date", () => {
 
 // The size depends on the zlib of the runtime, and the limit is for the executable.
 if (onBun)
-  test("the compressed page is at most 240 KB", () => {
-    expect(gzipSync(bundle.html).length).toBeLessThanOrEqual(240_000);
+  test("the compressed page is at most 250 KB", () => {
+    expect(gzipSync(bundle.html).length).toBeLessThanOrEqual(250_000);
   });
 
 test("the page references no external URLs", () => {

@@ -17,16 +17,19 @@ import type { RouteInput, ResponseBody, Json, QueryInput } from "../../api/types
 import { isUnknownToNode } from "../../lib/released_texts.ts";
 import { readServerEvents } from "../../api/server_events.ts";
 
-export type ApiResponse<T> =
-  | { readonly ok: true; readonly value: T }
-  /** `message` is shown to the user; `status` is 0 if no node responded. */
-  | {
-      readonly ok: false;
-      readonly status: number;
-      readonly code: string;
-      readonly message: string;
-      readonly hint: string;
-    };
+export type ApiResponse<T> = { readonly ok: true; readonly value: T } | Failure;
+
+export interface Failure {
+  readonly ok: false;
+  /** 0 if no node responded. */
+  readonly status: number;
+  readonly code: string;
+  /** Is shown to the user. */
+  readonly message: string;
+  readonly hint: string;
+  /** Whether a write may have been applied all the same. */
+  readonly isUncertain?: boolean;
+}
 
 interface RequestOptions extends Partial<ApiRequest> {
   /** A rejected password does not end the current session. */
@@ -67,6 +70,7 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     });
     const response = await countReads(sent, reads);
     const text = await response.text();
+    if (response.status === 413 && !text.startsWith("{")) return rejectedByProxy;
     // The API defines this shape.
     const value = JSON.parse(text === "" ? "null" : text) as T & { readonly error?: Partial<Record<string, string>> };
     if (response.ok) return { ok: true, value };
@@ -75,7 +79,10 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     if (/[?&]message=/.test(path) && isUnknownToNode(new Error(message))) return messageUnsupported;
     // The page cannot follow the hint to read at a revision.
     const hint = code === "TIME_UNKNOWN" && value.error?.["revision"] !== undefined ? "" : given;
-    const failure = { ok: false, status: code === "UNREACHABLE" ? 0 : response.status, code, message, hint } as const;
+    const status = code === "UNREACHABLE" ? 0 : response.status;
+    // A proxy reports the loss of its own connection without a code.
+    const isUncertain = value.error?.["applied"] === "unknown" || (code === "" && status >= 500);
+    const failure = { ok: false, status, code, message, hint, isUncertain } as const;
     // Another node may only be behind, and the user may have signed in since the request was sent.
     if (response.status === 401 && at === base.peek() && areCurrent(credentials)) {
       if (isGateway) gatewayRejection.value = failureText(failure);
@@ -83,9 +90,26 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     }
     return failure;
   } catch {
-    return { ok: false, status: 0, code: "NO_RESPONSE", message: "The node did not respond", hint: "" };
+    return noResponse;
   }
 }
+
+const noResponse: Failure = {
+  ok: false,
+  status: 0,
+  code: "NO_RESPONSE",
+  message: "The node did not respond",
+  hint: "",
+  isUncertain: true,
+};
+
+const rejectedByProxy: Failure = {
+  ok: false,
+  status: 413,
+  code: "TOO_LARGE",
+  message: "The request is too large for the proxy",
+  hint: "",
+};
 
 const messageUnsupported = {
   ok: false,
@@ -118,15 +142,20 @@ export function baseUrlOf({ id, service }: { readonly id: number; readonly servi
 }
 
 /** The message of a failed request, with its hint. */
-export function failureText({ message, hint }: ApiResponse<unknown> & { readonly ok: false }): string {
+export function failureText({ message, hint }: Failure): string {
   return hint === "" ? message : `${message} (${hint})`;
+}
+
+/** As {@link failureText}, for a write. The hint of an unknown outcome is for programs, so the text omits it. */
+export function writeFailureText(failure: Failure): string {
+  return failure.isUncertain === true ? `${failure.message}. The change may have been applied.` : failureText(failure);
 }
 
 /** A failed request, for code that makes many requests and handles their failures in one place. */
 export class RequestError extends Error {
   readonly code: string;
 
-  constructor(failure: ApiResponse<unknown> & { readonly ok: false }) {
+  constructor(readonly failure: Failure) {
     super(failureText(failure));
     this.code = failure.code;
   }
@@ -283,11 +312,3 @@ export async function readEach<Item, T>(
 
 /** Leaves some of a browser's six connections to the status polls. */
 export const parallelReadsMax = 2;
-
-export function putKey(key: Bytes, input: RouteInput<"PUT /v1/kv">): Promise<ApiResponse<Json<"writeResult">>> {
-  return call("PUT /v1/kv", { ...input, query: { key: toUint8Array(key), ...input.query } });
-}
-
-export function deleteKey(key: Bytes, input: RouteInput<"DELETE /v1/kv">): Promise<ApiResponse<Json<"deleteResult">>> {
-  return call("DELETE /v1/kv", { ...input, query: { key: toUint8Array(key), ...input.query } });
-}

@@ -23,6 +23,7 @@ import { Rejection, SignIn } from "./sign_in.tsx";
 import { SpaceMembers } from "./space_members.tsx";
 import { MissingSpace, SpacesPanel } from "./spaces_panel.tsx";
 import { currentView, demoAccess, disconnectedSince, spaceError, view } from "./state.ts";
+import { LateErrors } from "./submission.tsx";
 import { Timeline } from "./timeline.tsx";
 
 const titles: Readonly<Record<ViewName, string>> = {
@@ -50,6 +51,7 @@ export function App(): JSX.Element {
           </Link>
         ))}
       </nav>
+      <LateErrors />
       <main data-view={currentView.value}>{contentOf(currentView.value, cluster)}</main>
     </>
   );

@@ -106,3 +106,13 @@ export function hexDump(bytes: Uint8Array): string {
   }
   return lines.join("\n");
 }
+
+/** The folders that contain `key`, the outermost first. */
+export function foldersOf(key: Bytes): readonly Bytes[] {
+  return [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index + 1));
+}
+
+/** The innermost folder that contains all `keys`; empty if there is none. */
+export function commonFolder(keys: readonly Bytes[]): Bytes {
+  return foldersOf(keys[0] ?? "").findLast((folder) => keys.every((key) => key.startsWith(folder))) ?? "";
+}

@@ -3,7 +3,7 @@ import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { json } from "@codemirror/lang-json";
 import { yaml } from "@codemirror/lang-yaml";
 import { bracketMatching, HighlightStyle, indentOnInput, syntaxHighlighting } from "@codemirror/language";
-import { Compartment, type Extension } from "@codemirror/state";
+import { Compartment, EditorState, type Extension } from "@codemirror/state";
 import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import type { JSX } from "preact";
@@ -17,15 +17,16 @@ interface EditorProps {
   readonly replacement: { readonly text: string } | null;
   readonly syntax: Syntax;
   readonly hasFocus: boolean;
+  readonly isReadOnly: boolean;
   /** Receives the text with `\n` as its only line ending. */
   readonly onChange: (text: string) => void;
 }
 
 const languages: Readonly<Record<Syntax, Extension>> = { json: json(), yaml: yaml(), text: [] };
-const language = new Compartment();
+const settings = new Compartment();
 
 /** Must be inside a form, which Ctrl-Enter submits. */
-export function Editor({ initial, replacement, syntax, hasFocus, onChange }: EditorProps): JSX.Element {
+export function Editor({ initial, replacement, syntax, hasFocus, isReadOnly, onChange }: EditorProps): JSX.Element {
   const host = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | null>(null);
   useLayoutEffect(() => {
@@ -40,7 +41,7 @@ export function Editor({ initial, replacement, syntax, hasFocus, onChange }: Edi
     const extensions = [
       keymap.of([{ key: "Mod-Enter", run: submit }]),
       common,
-      language.of([]),
+      settings.of([]),
       EditorView.updateListener.of(({ docChanged, state }) => {
         if (docChanged) onChange(state.doc.toString());
       }),
@@ -50,8 +51,11 @@ export function Editor({ initial, replacement, syntax, hasFocus, onChange }: Edi
     return () => editor.destroy();
   }, [initial]);
   useLayoutEffect(
-    () => view.current?.dispatch({ effects: language.reconfigure(languages[syntax]) }),
-    [initial, syntax],
+    () =>
+      view.current?.dispatch({
+        effects: settings.reconfigure([languages[syntax], EditorState.readOnly.of(isReadOnly)]),
+      }),
+    [initial, syntax, isReadOnly],
   );
   useLayoutEffect(() => {
     const editor = view.current;

@@ -19,7 +19,28 @@ export function fieldOf(form: FormData, name: string): string {
 
 /** A button loses the focus when it is disabled or replaced by its form, so `activeElement` cannot name it. */
 let lastButton: HTMLButtonElement | null = null;
-document.addEventListener("click", ({ target }) => (lastButton = (target as Element).closest("button")), true);
+document.addEventListener("click", onClick, true);
+
+/** Whether the last click came from a mouse or a finger, and hit a button. */
+let wasOnButton = false;
+
+/** Drops the second click of a double click on a button. It would repeat the action, or press the control that came next. */
+function onClick(event: MouseEvent): void {
+  if (event.detail > 1 && wasOnButton) {
+    event.preventDefault();
+    event.stopPropagation();
+    return;
+  }
+  lastButton = (event.target as Element).closest("button");
+  wasOnButton = event.detail === 1 && lastButton !== null;
+}
+
+/** The browser asks before it leaves the page until `write` has ended. */
+export function keepPageOpen<T>(write: Promise<T>): Promise<T> {
+  const ask = (event: Event): void => event.preventDefault();
+  addEventListener("beforeunload", ask);
+  return write.finally(() => removeEventListener("beforeunload", ask));
+}
 
 /**
  * Moves the keyboard focus to the first field of the element that gets the ref, or to that element, when it opens. When

@@ -1,14 +1,15 @@
 /** One key: its value, its lease and its history. The value is in the document only after the user has asked for it. */
-import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Bytes, hexDump, displayText, valueOf } from "./bytes.ts";
+import { addDraft, Draft, draftOf } from "./drafts.ts";
 import { DeleteConfirmation, DeletedVersion } from "./key_deletion.tsx";
 import { KeyForm } from "./key_form.tsx";
 import { KeyHistory, timeOf } from "./key_history.tsx";
-import { history, isConditional, isValueShown, loadHistory, mode, readError, writeError } from "./key_selection.ts";
+import { history, isValueShown, loadHistory, readError, shownDraft } from "./key_selection.ts";
 import { leaseExpiries, mayWrite, rows } from "./key_state.ts";
-import { pastTime, selectedKey } from "./location.ts";
+import { KeyWriter } from "./key_writer.ts";
+import { pastTime, selectedKey, space } from "./location.ts";
 import type { Version } from "./shapes.ts";
 import { duration, integer } from "./texts.ts";
 import { sizeText } from "../../lib/size.ts";
@@ -19,20 +20,24 @@ import { WriteErrorNotice } from "./write_error.tsx";
 /** The maximum number of bytes shown of a value. */
 const shownBytesMax = 16 * 1024;
 
-/** The version at the start of an edit or a delete, so that a concurrent change is not silently overwritten. */
-const chosen = signal<Version | null>(null);
-
-export function KeyDetail({ hasLeader }: { readonly hasLeader: boolean }): JSX.Element {
+/** With `isStoreEmpty`, it offers the form for the first key. That form stays mounted when another client writes a key. */
+export function KeyDetail(props: { readonly hasLeader: boolean; readonly isStoreEmpty: boolean }): JSX.Element {
+  const { hasLeader, isStoreEmpty } = props;
   const key = selectedKey.value;
   // The key can change while its folder is closed, so every listing reloads it.
   useEffect(() => {
     if (key !== null) void loadHistory(key);
   }, [key, rows.value]);
-  if (mode.value === "put") {
+  const offered = useMemo(
+    () => draftOf(space.value, null) ?? new Draft(space.value, null),
+    [space.value, shownDraft.value],
+  );
+  const draft = shownDraft.value ?? (isStoreEmpty ? offered : undefined);
+  if (draft?.edited === null) {
     return (
       <div class="one">
-        <h3>Put a key</h3>
-        <KeyForm />
+        {!isStoreEmpty && <h3>Put a key</h3>}
+        <KeyForm key={draft} draft={draft} />
       </div>
     );
   }
@@ -47,7 +52,9 @@ export function KeyDetail({ hasLeader }: { readonly hasLeader: boolean }): JSX.E
       <h3 class="mono">{displayText(key)}</h3>
       {!hasLeader && !isPast && <p class="small warning">Writes are disabled until a leader is elected.</p>}
       {readError.value !== null && <p class="small error">{readError.value}</p>}
-      {newest === undefined ? (
+      {draft !== undefined ? (
+        <KeyForm key={draft} draft={draft} />
+      ) : newest === undefined ? (
         <p class="dim small">
           {history.value?.key === key
             ? `The key ${isPast ? "did" : "does"} not exist.`
@@ -56,7 +63,7 @@ export function KeyDetail({ hasLeader }: { readonly hasLeader: boolean }): JSX.E
       ) : isPast ? (
         <PastVersion version={newest} />
       ) : (
-        <CurrentVersion name={key} version={newest} hasLeader={hasLeader} />
+        <CurrentVersion key={key} name={key} version={newest} hasLeader={hasLeader} />
       )}
       <KeyHistory name={key} />
     </div>
@@ -93,6 +100,13 @@ function Details({ version }: { readonly version: Version }): JSX.Element {
   );
 }
 
+/** It outlasts its confirmation, so that the error of a conflict stays beside the new version. */
+interface Deletion {
+  readonly version: Version;
+  readonly writer: KeyWriter;
+  readonly isOpen: boolean;
+}
+
 function CurrentVersion({
   name,
   version,
@@ -102,46 +116,37 @@ function CurrentVersion({
   readonly version: Version;
   readonly hasLeader: boolean;
 }): JSX.Element {
-  const chosenVersion = mode.value === "view" ? null : chosen.value;
-  const guard = (
-    <label class="small row">
-      <input
-        type="checkbox"
-        checked={isConditional.value}
-        onChange={() => {
-          isConditional.value = !isConditional.value;
-        }}
-      />
-      only if still at revision {integer((chosenVersion ?? version).mod_revision)}
-    </label>
-  );
-  if (mode.value === "edit" && chosenVersion !== null)
-    return <KeyForm edited={{ key: name, version: chosenVersion }} guard={guard} />;
-  if (version.deleted === true && chosenVersion === null)
-    return <DeletedVersion name={name} revision={version.mod_revision} />;
-  const start = (next: "edit" | "delete") => (): void => {
-    writeError.value = null;
-    chosen.value = version;
-    mode.value = next;
-  };
+  const [deletion, setDeletion] = useState<Deletion | null>(null);
+  const confirmed = deletion?.isOpen === true ? deletion : null;
+  const error = deletion && <WriteErrorNotice writer={deletion.writer} />;
+  if (version.deleted === true && confirmed === null) {
+    return (
+      <>
+        <DeletedVersion key={version.mod_revision} name={name} revision={version.mod_revision} />
+        {error}
+      </>
+    );
+  }
+  const edit = (): void => addDraft(new Draft(space.value, { key: name, version }));
+  const remove = (): void => setDeletion({ version, writer: new KeyWriter(space.value), isOpen: true });
   return (
     <>
-      <Details version={chosenVersion ?? version} />
+      <Details version={confirmed?.version ?? version} />
       {!mayWrite(name) ? (
         <p class="dim small">You can only read this key.</p>
-      ) : chosenVersion === null ? (
+      ) : confirmed === null ? (
         <div class="row">
-          <button type="button" disabled={!hasLeader} onClick={start("edit")}>
+          <button type="button" disabled={!hasLeader} onClick={edit}>
             Edit
           </button>
-          <button type="button" disabled={!hasLeader} onClick={start("delete")}>
+          <button type="button" disabled={!hasLeader} onClick={remove}>
             Delete
           </button>
         </div>
       ) : (
-        <DeleteConfirmation name={name} version={chosenVersion} guard={guard} />
+        <DeleteConfirmation name={name} {...confirmed} close={() => setDeletion({ ...confirmed, isOpen: false })} />
       )}
-      <WriteErrorNotice />
+      {error}
     </>
   );
 }

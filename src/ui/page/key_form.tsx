@@ -1,54 +1,31 @@
-/** The form that puts a new key or edits an existing one. An edit is a compare-and-set unless that is switched off. */
+/** The form that puts a new key or edits an existing one. Neither replaces an unseen value, unless the user clears the guard. */
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { isLargeValue } from "../../wire/limits.ts";
-import * as api from "./api.ts";
-import { type Bytes, bytesOfText, fromUint8Array, toUint8Array, valueOf } from "./bytes.ts";
+import { bytesOfText, displayText, fromUint8Array, toUint8Array } from "./bytes.ts";
+import { addDraft, discardDraft, type Draft, type DraftFields, type Encoding } from "./drafts.ts";
 import { Editor } from "./editor.tsx";
-import {
-  isConditional,
-  isValueShown,
-  loadHistory,
-  mode,
-  selectKey,
-  type WriteError,
-  writeError,
-} from "./key_selection.ts";
+import { submitTo, useFormFocus } from "./form.tsx";
+import { isPutOpen, isValueShown, loadHistory, selectKey, shownDraft } from "./key_selection.ts";
 import { refresh } from "./key_state.ts";
 import { withLineEndings } from "./line_endings.ts";
-import type { Version } from "./shapes.ts";
+import { MessageField } from "./message_field.tsx";
+import { CancelButton, SubmitButton } from "./submission.tsx";
+import { integer } from "./texts.ts";
 import { formatJson, isJson, jsonError, syntaxOf } from "./value_syntax.ts";
-import { utf8Text } from "../../lib/key_text.ts";
-import { fieldOf, submitTo, useFormFocus } from "./form.tsx";
-import { MessageField, messageIn } from "./message_field.tsx";
-import { WriteErrorNotice, writeErrorOf } from "./write_error.tsx";
+import { WriteErrorNotice } from "./write_error.tsx";
 
-type Encoding = "text" | "base64" | "file";
-
-interface EditTarget {
-  readonly key: Bytes;
-  readonly version: Version;
-}
-
-/** Puts a new key, or edits an existing one. */
-export function KeyForm({
-  edited,
-  guard,
-}: {
-  readonly edited?: EditTarget;
-  readonly guard?: JSX.Element;
-}): JSX.Element {
-  const value = useMemo(() => (edited === undefined ? new Uint8Array() : valueOf(edited.version)), [edited?.version]);
-  const original = useMemo(() => utf8Text(value), [value]);
-  const textIn = (chosen: Encoding): string => (chosen === "base64" ? btoa(fromUint8Array(value)) : (original ?? ""));
-  const [encoding, setEncoding] = useState<Encoding>(original === null ? "base64" : "text");
+/** `draft` must not change while the form is mounted. */
+export function KeyForm({ draft }: { readonly draft: Draft }): JSX.Element {
+  const { edited, original, writer } = draft;
+  const fields = draft.fields.value;
+  const { encoding } = fields;
+  const textIn = (chosen: Encoding): string =>
+    fields.text ?? (chosen === "base64" ? btoa(fromUint8Array(draft.value)) : (original ?? ""));
   const [initial, setInitial] = useState(() => textIn(encoding));
-  /** Null until the user has typed. */
-  const [typed, setTyped] = useState<string | null>(null);
-  const text = typed ?? initial;
+  const text = fields.text ?? initial;
   const [replacement, setReplacement] = useState<{ readonly text: string } | null>(null);
-  const [newKey, setNewKey] = useState("");
-  const key = edited?.key ?? newKey;
+  const key = edited?.key ?? bytesOfText(fields.name);
   const wasJson = useMemo(() => isJson(key, original ?? ""), [key, original]);
   const syntax = encoding !== "text" ? "text" : wasJson ? "json" : syntaxOf(key, text);
   const syntaxError = useMemo(
@@ -57,18 +34,18 @@ export function KeyForm({
   );
   /** The invalid text that the user has tried to save. */
   const [unconfirmed, setUnconfirmed] = useState<string | null>(null);
-  const lease = edited?.version.lease ?? 0;
-  const ref = useFormFocus<HTMLFormElement>(mode.value !== "view");
-  const send = async (form: FormData): Promise<void> => {
-    writeError.value = await put(form, { edited, encoding, text: withLineEndings(text, original ?? "") });
+  // An empty store shows the form before the user opens it.
+  const isOpen = shownDraft.value === draft;
+  const ref = useFormFocus<HTMLFormElement>(isOpen);
+  const change = (changed: Partial<DraftFields>): void => {
+    draft.change(changed);
+    addDraft(draft);
+    if (edited === null) isPutOpen.value = true;
   };
+  const send = (): Promise<void> => writer.run(`Put of ${displayText(key)}`, () => put(draft, text));
   return (
-    <form
-      ref={ref}
-      class="form"
-      onSubmit={submitTo((form) => (syntaxError === null ? send(form) : setUnconfirmed(text)))}
-    >
-      {edited === undefined && (
+    <form ref={ref} class="form" onSubmit={submitTo(() => (syntaxError === null ? send() : setUnconfirmed(text)))}>
+      {edited === null && (
         <label>
           Key
           <input
@@ -78,15 +55,13 @@ export function KeyForm({
             spellcheck={false}
             class="mono"
             placeholder="greeting"
-            onInput={({ currentTarget }) => setNewKey(currentTarget.value)}
+            value={fields.name}
+            onInput={({ currentTarget }) => change({ name: currentTarget.value })}
           />
         </label>
       )}
       {encoding === "file" ? (
-        <label>
-          Value
-          <input type="file" name="file" required />
-        </label>
+        <FileField file={fields.file} onChange={(file) => change({ file })} />
       ) : (
         <div class="field">
           <div class="row">
@@ -106,8 +81,9 @@ export function KeyForm({
             initial={initial}
             replacement={replacement}
             syntax={syntax}
-            hasFocus={edited !== undefined}
-            onChange={setTyped}
+            hasFocus={edited !== null}
+            isReadOnly={writer.isRunning.value} // a successful write discards the draft
+            onChange={(typed) => change({ text: typed })}
           />
           {syntaxError !== null && <p class="warning">Not valid JSON: {syntaxError}</p>}
         </div>
@@ -119,9 +95,9 @@ export function KeyForm({
             value={encoding}
             onChange={(event) => {
               const chosen = event.currentTarget.value as Encoding; // the options below
-              setEncoding(chosen);
+              change({ encoding: chosen });
               setReplacement(null);
-              setInitial(typed ?? textIn(chosen));
+              setInitial(textIn(chosen));
             }}
           >
             <option value="text">text</option>
@@ -135,100 +111,111 @@ export function KeyForm({
             name="ttl"
             size={8}
             autocomplete="off"
-            placeholder={lease === 0 ? "none" : "unchanged"}
+            placeholder={edited?.version.lease ? "unchanged" : "none"}
             title="Time to live, such as 30s, 5m or 12h"
+            value={fields.ttl}
+            onInput={({ currentTarget }) => change({ ttl: currentTarget.value })}
           />
         </label>
       </div>
-      <MessageField />
+      <MessageField initial={fields.message} onChange={(message) => change({ message })} />
       <div class="row">
-        <button class="main">{edited === undefined ? "Put" : "Save"}</button>
-        {mode.value !== "view" && (
-          <button
-            type="button"
-            onClick={() => {
-              mode.value = "view";
-            }}
-          >
-            Cancel
-          </button>
-        )}
-        {guard ?? (
-          <label class="small row">
-            <input type="checkbox" name="absent" /> only if absent
-          </label>
-        )}
+        <SubmitButton submission={writer} class="main" progress="Saving…">
+          {edited === null ? "Put" : "Save"}
+        </SubmitButton>
+        {isOpen && <CancelButton submission={writer} onClick={() => discardDraft(draft)} />}
+        <label class="small row">
+          <input
+            type="checkbox"
+            checked={fields.isConditional}
+            onChange={() => change({ isConditional: !fields.isConditional })}
+          />
+          {edited === null ? "only if absent" : `only if still at revision ${integer(edited.version.mod_revision)}`}
+        </label>
       </div>
-      {syntaxError !== null && unconfirmed === text && <InvalidJsonConfirmation send={send} />}
-      <WriteErrorNotice />
+      {syntaxError !== null && unconfirmed === text && <InvalidJsonConfirmation draft={draft} send={send} />}
+      <WriteErrorNotice writer={writer} />
     </form>
   );
 }
 
-function InvalidJsonConfirmation({ send }: { readonly send: (form: FormData) => Promise<void> }): JSX.Element {
+function FileField(props: { readonly file: File | null; readonly onChange: (file: File | null) => void }): JSX.Element {
+  const { file, onChange } = props;
+  const restore = (input: HTMLInputElement | null): void => {
+    if (input === null || file === null || input.files?.length !== 0) return;
+    const transfer = new DataTransfer();
+    transfer.items.add(file);
+    input.files = transfer.files;
+  };
+  return (
+    <label>
+      Value
+      <input
+        ref={restore}
+        type="file"
+        name="file"
+        required
+        onChange={({ currentTarget }) => onChange(currentTarget.files?.[0] ?? null)}
+      />
+    </label>
+  );
+}
+
+function InvalidJsonConfirmation(props: { readonly draft: Draft; readonly send: () => Promise<void> }): JSX.Element {
   const ref = useFormFocus<HTMLDivElement>(); // not on the button, which a repeated Enter would press
+  const confirm = async (): Promise<void> => {
+    if (ref.current?.closest("form")?.reportValidity() === true) await props.send();
+  };
   return (
     <div ref={ref} tabIndex={-1} class="confirmation" role="group" aria-label="Confirm invalid JSON">
       <p>
         <b>Save invalid JSON?</b> A program that parses this value may fail.
       </p>
       <div class="row">
-        <button
-          type="button"
-          class="danger"
-          onClick={({ currentTarget: { form } }) => {
-            if (form?.reportValidity() === true) void send(new FormData(form));
-          }}
-        >
+        <SubmitButton submission={props.draft.writer} class="danger" progress="Saving…" onClick={confirm}>
           Save anyway
-        </button>
+        </SubmitButton>
       </div>
     </div>
   );
 }
 
-/** Returns null on success. */
-async function put(
-  form: FormData,
-  {
-    edited,
-    encoding,
-    text,
-  }: { readonly edited: EditTarget | undefined; readonly encoding: Encoding; readonly text: string },
-): Promise<WriteError | null> {
-  const value = await valueIn(form, encoding, text);
-  if (value === null) return { text: "The value is not valid base64", conflict: null };
-  const key = edited?.key ?? bytesOfText(fieldOf(form, "key"));
-  const ttl = fieldOf(form, "ttl").trim();
-  const lease = edited?.version.lease ?? 0;
-  const expected =
-    edited === undefined
-      ? form.has("absent")
-        ? null
-        : undefined
-      : isConditional.value
-        ? edited.version.mod_revision
-        : undefined;
-  const isLarge = edited !== undefined && isLargeValue(valueOf(edited.version)) && isLargeValue(value);
+/** Resolves to the error, or to null. `text` is the content of the editor. */
+async function put(draft: Draft, text: string): Promise<string | null> {
+  const { edited, writer } = draft;
+  const fields = draft.fields.peek();
+  const { name, encoding, message, isConditional } = fields;
+  const value = await valueIn(fields, withLineEndings(text, draft.original ?? ""));
+  if (value === null) return encoding === "file" ? "The file cannot be read" : "The value is not valid base64";
+  const key = edited?.key ?? bytesOfText(name);
+  const ttl = fields.ttl.trim();
   const query = {
-    ...(ttl === "" ? { lease: lease || null } : { ttl }),
-    large: isLarge || null,
-    message: messageIn(form),
+    ...(ttl === "" ? { lease: edited?.version.lease || null } : { ttl }),
+    large: (isLargeValue(draft.value) && isLargeValue(value)) || null,
+    message,
   };
-  const response = await api.putKey(key, { query, body: value, expected });
-  if (!response.ok) return writeErrorOf(key, response, edited === undefined ? "the key already exists" : undefined);
+  const expected = isConditional ? (edited?.version.mod_revision ?? null) : undefined;
+  const response = await writer.send({ key, value, expected, query });
+  if (!response.ok) return writer.errorOf(response, edited === null ? existsText : modifiedText);
   await refresh();
+  if (edited !== null) await loadHistory(key);
+  const isShown = shownDraft.peek() === draft;
+  discardDraft(draft);
+  if (!isShown) return null; // the user has moved on
   selectKey(key);
-  isValueShown.value = true; // the user has just entered the value
-  await loadHistory(key);
+  isValueShown.value = encoding !== "file"; // the value was just in the editor
   return null;
 }
 
-async function valueIn(form: FormData, encoding: Encoding, typed: string): Promise<Uint8Array<ArrayBuffer> | null> {
-  const file = form.get("file");
-  if (encoding === "file") return file instanceof File ? new Uint8Array(await file.arrayBuffer()) : null;
+const existsText = "the key already exists. To replace its value, clear “only if absent”.";
+const modifiedText =
+  "another client modified the key. The history below has that write. To overwrite it, clear “only if still at revision”.";
+
+/** Null for invalid base64, and for a file that was changed or removed after it was chosen. */
+async function valueIn({ encoding, file }: DraftFields, typed: string): Promise<Uint8Array<ArrayBuffer> | null> {
   if (encoding === "text") return toUint8Array(bytesOfText(typed));
   try {
+    if (encoding === "file") return file && new Uint8Array(await file.arrayBuffer());
     return toUint8Array(atob(typed.replaceAll(/\s/g, "")));
   } catch {
     return null;

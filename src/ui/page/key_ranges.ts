@@ -45,7 +45,7 @@ export function countingOnly(ranges: readonly KeyRange[], counter: Counter): Cou
 }
 
 /** The parts of `wanted` that lie within `ranges`, in order and without overlap. */
-function* partsOf(wanted: KeyRange, ranges: readonly KeyRange[]): Generator<KeyRange> {
+export function* partsOf(wanted: KeyRange, ranges: readonly KeyRange[]): Generator<KeyRange> {
   let next = wanted.start;
   for (const range of ranges) {
     const start = range.start > next ? range.start : next;

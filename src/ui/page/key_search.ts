@@ -12,8 +12,6 @@ export interface SearchQuery {
   readonly at: string | null;
 }
 
-type Failure = api.ApiResponse<unknown> & { readonly ok: false };
-
 interface SearchObserver {
   readonly isWanted: () => boolean;
   /** Also called after a failure. */
@@ -32,7 +30,7 @@ export class KeySearch {
   next: Bytes | null;
   pageCount = 0;
   isRunning = false;
-  failure: Failure | null = null;
+  failure: api.Failure | null = null;
 
   constructor(readonly query: SearchQuery) {
     this.next = query.prefix;
@@ -70,7 +68,7 @@ export class KeySearch {
 }
 
 /** The message of a failed search. */
-export function searchErrorText(failure: Failure): string {
+export function searchErrorText(failure: api.Failure): string {
   // Compatibility (0.5.0): a node rejects the parameter.
   const isTooOld = isUnknownToNode(new api.RequestError(failure));
   return isTooOld ? "A search needs a node newer than version 0.5.0." : api.failureText(failure);

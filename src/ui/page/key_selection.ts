@@ -1,21 +1,17 @@
 /** The state of the selection: the versions of a key and whether it is being edited, or the folder whose values are shown. */
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import * as api from "./api.ts";
 import type { Bytes } from "./bytes.ts";
+import { addDraft, discardEmptyDrafts, Draft, draftOf } from "./drafts.ts";
 import { fetchLeases, generation } from "./key_state.ts";
 import { navigate, pastTime, searchText, selectedKey, selectedPrefix, space } from "./location.ts";
 import { countReads } from "./own_reads.ts";
 import type { Version } from "./shapes.ts";
 
-export interface WriteError {
-  readonly text: string;
-  /** The key, if the write has failed because another client has written that key. */
-  readonly conflict: Bytes | null;
-}
-
 const historyPageSize = 10;
 
-export const mode = signal<"view" | "put" | "edit" | "delete">("view");
+/** Whether the draft of a new key, if there is one, is shown in place of the selected key. */
+export const isPutOpen = signal(false);
 export const history = signal<{
   readonly key: Bytes;
   readonly versions: readonly Version[];
@@ -26,13 +22,17 @@ export const isValueShown = signal(false);
 export const areOldValuesShown = signal(false);
 /** The prefix whose values are shown in place of the selected key; null if there is none. */
 export const shownFolder = signal<Bytes | null>(null);
-/** Whether edits and deletes fail if the key has changed since it was shown. */
-export const isConditional = signal(true);
-export const writeError = signal<WriteError | null>(null);
 /** Why the last attempt to read the selected key failed. */
 export const readError = signal<string | null>(null);
 
-// Back and Forward change the key too, and an edit must never move to another key.
+/** The draft whose form is open. */
+export const shownDraft = computed(() => {
+  if (pastTime.value !== null || shownFolder.value !== null) return undefined;
+  const put = isPutOpen.value ? draftOf(space.value, null) : undefined;
+  return put ?? (selectedKey.value === null ? undefined : draftOf(space.value, selectedKey.value));
+});
+
+// Back and Forward change the key too.
 selectedKey.subscribe(() => {
   closeForm();
   hideValues();
@@ -49,7 +49,8 @@ export function showFolder(prefix: Bytes): void {
 
 export function selectKey(key: Bytes): void {
   navigate({ key });
-  closeForm();
+  isPutOpen.value = false;
+  shownFolder.value = null;
 }
 
 /** Discards what was read for another space, time or user. */
@@ -64,16 +65,16 @@ function hideValues(): void {
 }
 
 function closeForm(): void {
-  mode.value = "view";
-  shownFolder.value = null;
-  writeError.value = readError.value = null;
+  discardEmptyDrafts();
+  isPutOpen.value = false;
+  shownFolder.value = readError.value = null;
 }
 
 export function startPut(): void {
-  mode.value = "put";
+  if (draftOf(space.value, null) === undefined) addDraft(new Draft(space.value, null));
+  isPutOpen.value = true;
   shownFolder.value = null;
   document.querySelector<HTMLElement>("#keys [name=key]")?.focus(); // the form may be open already
-  writeError.value = null;
 }
 
 /** Reloads the newest versions of the selected key, or with `below` appends older ones. */

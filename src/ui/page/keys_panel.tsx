@@ -1,22 +1,24 @@
 /** The key tree, which renders only its visible rows, and the selected key beside it. */
 import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { utf8Text } from "../../lib/key_text.ts";
 import { type Bytes, bytesOfText, displayText, toUint8Array } from "./bytes.ts";
+import { type Draft, drafts } from "./drafts.ts";
 import { FolderPanel, ShowValuesButton } from "./folder_panel.tsx";
+import { Deployments } from "./hotfixes.ts";
 import { named } from "./hosts.ts";
 import { KeyDetail } from "./key_detail.tsx";
-import { KeyForm } from "./key_form.tsx";
 import type { Tally } from "./key_levels.ts";
-import { resetSelection, selectKey, shownFolder, startPut } from "./key_selection.ts";
+import { readableRanges } from "./key_ranges.ts";
+import { resetSelection, selectKey, shownDraft, shownFolder, startPut } from "./key_selection.ts";
 import * as keys from "./key_state.ts";
 import { Link } from "./link.tsx";
 import { navigate, pastTime, searchText, selectedKey, selectedPrefix, space } from "./location.ts";
 import { KeyText } from "./permission_text.tsx";
 import { SearchStatus } from "./search_status.tsx";
 import { PastNotice, TimeField } from "./time_field.tsx";
-import { latest, staleness, view } from "./state.ts";
+import { isBusy, latest, staleness, view } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
 import { duration, integer, plural } from "./texts.ts";
 import { proa } from "../../lib/errors.ts";
@@ -61,6 +63,11 @@ export function KeysPanel(): JSX.Element {
   const isEmpty = revision !== null && keys.rows.value.length === 0 && isUnfiltered;
   const summary = `${tallyText(keys.total.value)} ${isLimited ? "that you may read" : `at revision ${integer(revision)}`}`;
   const error = keys.listError.value;
+  const readable = keys.permissions.value && readableRanges(keys.permissions.value, space.value);
+  const deployments = useMemo(
+    () => new Deployments(space.value, prefixFolder.value, readable),
+    [space.value, prefixFolder.value, JSON.stringify(readable)],
+  );
   return (
     <section id="keys" class="panel" aria-label="Keys">
       <div class="head">
@@ -76,6 +83,7 @@ export function KeysPanel(): JSX.Element {
         </button>
       </div>
       <PastNotice />
+      <HiddenDrafts />
       {search !== "" && <SearchStatus />}
       {staleness.value !== null && (
         <p class="small warning inset">Keys and values may be stale: {named(staleness.value)}.</p>
@@ -85,26 +93,48 @@ export function KeysPanel(): JSX.Element {
           {error}
         </p>
       )}
-      {isEmpty ? (
-        <div class="empty">
+      <div class={isEmpty ? "empty" : "kv"}>
+        {isEmpty ? (
           <p>The store is empty. Put the first key:</p>
-          <KeyForm />
+        ) : (
+          <Tree key={`${space.value} ${pastTime.value} ${prefix} ${search}`} deployments={deployments} />
+        )}
+        {shownFolder.value === null || isEmpty ? (
+          <KeyDetail key="detail" hasLeader={view.value?.leader !== null} isStoreEmpty={isEmpty} />
+        ) : (
+          <FolderPanel key={`folder ${shownFolder.value}`} prefix={shownFolder.value} />
+        )}
+        {isEmpty && (
           <p class="dim small">
             or in a shell <CommandLine command={proa`kv put greeting hello --space ${space.value}`} />
           </p>
-        </div>
-      ) : (
-        <div class="kv">
-          <Tree key={`${space.value} ${pastTime.value} ${prefix} ${search}`} />
-          {shownFolder.value === null ? (
-            <KeyDetail hasLeader={view.value?.leader !== null} />
-          ) : (
-            <FolderPanel key={shownFolder.value} prefix={shownFolder.value} />
-          )}
-        </div>
-      )}
+        )}
+      </div>
     </section>
   );
+}
+
+/** Leads back to the drafts whose forms the user has left. */
+function HiddenDrafts(): JSX.Element | null {
+  const hidden = drafts.value.filter((draft) => draft !== shownDraft.value && draft.hasInput());
+  if (hidden.length === 0) return null;
+  return (
+    <p class="row small drafts">
+      Not saved:
+      {hidden.map((draft) => (
+        <button key={draft} type="button" class="chip" onClick={() => resume(draft)}>
+          {draft.edited === null ? "a new key" : <KeyText bytes={draft.edited.key} />}
+          {draft.space !== space.value && ` in space ${draft.space}`}
+        </button>
+      ))}
+    </p>
+  );
+}
+
+function resume({ space: name, edited }: Draft): void {
+  navigate({ space: name, at: null, key: edited?.key ?? null });
+  // Another space or time closes the forms when it is drawn.
+  queueMicrotask(() => (edited === null ? startPut() : selectKey(edited.key)));
 }
 
 interface FilterProps {
@@ -130,13 +160,16 @@ function FilterField({ id, field, bytes, label, placeholder }: FilterProps): JSX
   );
 }
 
-function Tree(): JSX.Element {
+function Tree({ deployments }: { readonly deployments: Deployments }): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const rows = keys.rows.value;
   const folder = prefixFolder.value;
   const first = Math.max(0, Math.floor(scrollOffset.value / rowHeight) - overscanRows);
   const visibleRows = rows.slice(first, first + Math.ceil(windowHeight.value / rowHeight) + 2 * overscanRows);
   useEffect(() => void keys.fetchLeasesOf(visibleRows), [rows, first]);
+  useEffect(() => {
+    if (!isBusy()) void deployments.catchUp(rows.flatMap((row) => (row.kind === "key" ? row.item : [])));
+  }, [rows, deployments]);
   useLayoutEffect(() => void (scrollOffset.value = activeRow.value = 0), []);
   // A link may name a key that is far down the list.
   useEffect(() => {
@@ -172,7 +205,7 @@ function Tree(): JSX.Element {
     event.preventDefault();
   };
   return (
-    <div class="tree" style={{ "--revision-width": `${integer(keys.listedRevision.value).length}ch` }}>
+    <div class="tree">
       <div class="columns">
         <span>
           Key
@@ -184,11 +217,8 @@ function Tree(): JSX.Element {
           )}{" "}
           {searchText.value === "" && rows.length > 0 && <ShowValuesButton prefix={selectedPrefix.value} />}
         </span>
-        <span class="lease" aria-hidden="true">
-          Lease or change
-        </span>
-        <span class="num" aria-hidden="true">
-          Revision
+        <span class="status" aria-hidden="true">
+          Status
         </span>
       </div>
       {rows.length === 0 && keys.listedRevision.value !== null && !keys.total.value.hasMore && (
@@ -209,7 +239,13 @@ function Tree(): JSX.Element {
         <div style={{ height: `${rows.length * rowHeight}px` }}>
           <div style={{ transform: `translateY(${first * rowHeight}px)` }}>
             {visibleRows.map((row, at) => (
-              <RowLine key={nameOf(row)} row={row} index={first + at} isActive={first + at === activeRow.value} />
+              <RowLine
+                key={nameOf(row)}
+                row={row}
+                index={first + at}
+                isActive={first + at === activeRow.value}
+                isHotfix={row.kind === "key" && deployments.isHotfix(row.item)}
+              />
             ))}
           </div>
         </div>
@@ -232,10 +268,12 @@ function RowLine({
   row,
   index,
   isActive,
+  isHotfix,
 }: {
   readonly row: keys.Row;
   readonly index: number;
   readonly isActive: boolean;
+  readonly isHotfix: boolean;
 }): JSX.Element {
   const shared = {
     id: `key-row-${index}`,
@@ -284,8 +322,14 @@ function RowLine({
       <span class="mono name" style={indent} title={displayText(row.key)}>
         {(searchText.value !== "" && displayText(row.key.slice(prefixFolder.value.length))) || labelOf(row.key)}
       </span>
-      <span class="lease small">{isNew ? <b>changed</b> : leaseText(row.item.lease, now)}</span>
-      <span class="num revision">{integer(row.item.mod_revision)}</span>
+      <span class="status small">
+        {isNew ? <b>changed</b> : leaseText(row.item.lease, now)}{" "}
+        {isHotfix && (
+          <span class="hotfix" title="Written outside of a deployment">
+            hotfix
+          </span>
+        )}
+      </span>
     </div>
   );
 }
