@@ -6,14 +6,14 @@ import { proa, type SuggestedCommand } from "../../lib/errors.ts";
 export interface Action {
   readonly title: string;
   readonly command: SuggestedCommand;
-  /** The node that becomes the leader. Every other action is a command of the demo. */
-  readonly newLeader?: number;
+  /** The node that becomes the leader of a space. Every other action is a command of the demo. */
+  readonly transfer?: { readonly to: number; readonly space: string };
   /** The effect, shown before the action runs. */
   readonly effect: string;
   /** Whether the action repairs a fault. */
   readonly isRepair?: true;
-  /** The node that should not receive the request, if another node can. */
-  readonly avoidNode?: number;
+  /** The running node that the action kills or pauses. That node could not respond, so another one gets the request. */
+  readonly stoppedNode?: number;
 }
 
 /** The only action on a cluster that is not a demo, because real nodes cannot be killed remotely. */
@@ -21,12 +21,11 @@ export function leaderActions(node: NodeView, { leader, space }: ClusterView): r
   if (node.state !== "follower" || node.peer?.active !== true || leader === null) return [];
   const effect = `Node ${leader} transfers leadership. Writes pause for a few milliseconds.`;
   const command = proa`leader transfer ${space === "default" ? [] : ["--space", space]} --to ${node.id}`;
-  return [{ title: "Make leader", command, newLeader: node.id, effect }];
+  return [{ title: "Make leader", command, transfer: { to: node.id, space }, effect }];
 }
 
 export function nodeActions(node: NodeView, cluster: ClusterView): readonly Action[] {
   const { id, state, label } = node;
-  const avoidNode = id;
   const restart = proa`demo restart ${id}`;
   if (state === "paused") {
     const resume = {
@@ -35,25 +34,22 @@ export function nodeActions(node: NodeView, cluster: ClusterView): readonly Acti
       effect: "The process resumes and catches up.",
       isRepair: true,
     } as const;
-    return [
-      resume,
-      { title: "Kill", command: proa`demo kill ${id}`, effect: "The process is killed with SIGKILL.", avoidNode },
-    ];
+    return [resume, { title: "Kill", command: proa`demo kill ${id}`, effect: "The process is killed with SIGKILL." }];
   }
   if (state === "gone") {
     const effect = "The node recovers its log from disk and catches up.";
-    return [{ title: label === "stopped" ? "Start" : "Restart", command: restart, effect, isRepair: true, avoidNode }];
+    return [{ title: label === "stopped" ? "Start" : "Restart", command: restart, effect, isRepair: true }];
   }
   const isIntact = ({ a, b, isCut }: LinkView): boolean => !isCut && (a === id || b === id);
   const intactLinks = cluster.links.filter(isIntact).map(({ a, b }) => linkName(a, b));
   const loss = nodeLossEffect(node, cluster);
   return [
-    { title: "Kill", command: proa`demo kill ${id}`, effect: loss, avoidNode },
+    { title: "Kill", command: proa`demo kill ${id}`, effect: loss, stoppedNode: id },
     {
       title: "Pause",
       command: proa`demo pause ${id}`,
       effect: `The process is suspended, as in a long garbage collection. ${loss}`,
-      avoidNode,
+      stoppedNode: id,
     },
     ...(intactLinks.length === 0
       ? []

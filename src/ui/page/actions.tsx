@@ -1,20 +1,19 @@
 /** The actions for the selected node or link. Each action shows its command and its effect before it runs. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { type ApiResponse, base, failureText, runDemoCommand, baseUrlOf, call } from "./api.ts";
+import { base, baseUrlOf, call, failureText, runDemoCommand, writeFailureText } from "./api.ts";
 import type { ClusterView, LinkView, NodeView } from "./cluster_view.ts";
 import { recordUserAction } from "./events.ts";
 import { named } from "./hosts.ts";
 import { healAll, leaderActions, linkActions, nodeActions, type Action } from "./action_definitions.ts";
 import { demoAccess, latest, displayedTime, selected } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
-import { ErrorNotice } from "./form.tsx";
+import { Submission, SubmissionError } from "./submission.tsx";
 import { hintText, proa } from "../../lib/errors.ts";
 
 /** The command of the action that was last hovered or focused. */
 const previewedCommand = signal<string | null>(null);
-const runningCommand = signal<string | null>(null);
-const failure = signal<string | null>(null);
+const submission = new Submission();
 
 export function ActionsPanel({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const selection = selected.value;
@@ -42,6 +41,7 @@ export function ActionsPanel({ cluster }: { readonly cluster: ClusterView }): JS
       {displayedTime.value !== null && all.length > 0 && (
         <p class="small dim">Actions are available in the live view.</p>
       )}
+      <SubmissionError submission={submission} />
       <AccessNotice />
     </div>
   );
@@ -116,11 +116,11 @@ function ActionButtons({ actions }: { readonly actions: readonly Action[] }): JS
             key={wordsOf(action)}
             type="button"
             class={action.isRepair === true ? "main" : ""}
-            disabled={runningCommand.value !== null}
+            aria-disabled={submission.isRunning.value}
             data-command={wordsOf(action)}
             onMouseEnter={preview(action)}
             onFocus={preview(action)}
-            onClick={() => void runAction(action)}
+            onClick={() => void submission.run(action.title, () => runAction(action))}
           >
             {action.title}
           </button>
@@ -128,28 +128,27 @@ function ActionButtons({ actions }: { readonly actions: readonly Action[] }): JS
       </div>
       <p class="row small consequence" aria-live="polite">
         <CommandLine command={shown.command} />
-        <span>{runningCommand.value === wordsOf(shown) ? "Running…" : named(shown.effect)}</span>
+        <span>{submission.isRunning.value ? "Running…" : named(shown.effect)}</span>
       </p>
-      <ErrorNotice text={failure.value} />
     </>
   );
 }
 
-async function runAction(action: Action): Promise<void> {
-  runningCommand.value = wordsOf(action);
-  failure.value = null;
-  recordUserAction(hintText(action.command));
-  const response = await sendAction(action);
-  runningCommand.value = null;
-  // A node that was asked to kill itself cannot respond, so that is not a failure.
-  const isExpectedDisconnect = !response.ok && response.status === 0 && action.avoidNode !== undefined;
-  if (!response.ok && !isExpectedDisconnect) failure.value = failureText(response);
-}
-
-function sendAction({ command, newLeader, avoidNode }: Action): Promise<ApiResponse<unknown>> {
-  if (newLeader !== undefined) return call("POST /v1/leader/transfer", { body: { to: newLeader } });
+/** Resolves to the error, or to null. */
+async function runAction({ command, transfer, stoppedNode }: Action): Promise<string | null> {
+  recordUserAction(hintText(command));
+  if (transfer !== undefined) {
+    const response = await call("POST /v1/leader/transfer", { body: { to: transfer.to } }, { space: transfer.space });
+    return response.ok ? null : writeFailureText(response);
+  }
+  const isAsked = stoppedNode !== undefined && latest.peek()?.asked === stoppedNode;
+  const other = isAsked ? urlAvoiding(stoppedNode) : null;
   const wordsAfterDemo = command.command.slice(2);
-  return runDemoCommand(wordsAfterDemo.join(" "), urlAvoiding(avoidNode));
+  const response = await runDemoCommand(wordsAfterDemo.join(" "), other ?? base.value);
+  if (response.ok) return null;
+  if (response.status !== 0 && response.isUncertain !== true) return failureText(response);
+  // A node that has stopped itself cannot respond.
+  return isAsked && other === null ? null : `${response.message}. Run the command in a shell instead.`;
 }
 
 /** The words after `proa`, which identify an action. */
@@ -157,12 +156,10 @@ function wordsOf({ command }: Action): string {
   return command.command.slice(1).join(" ");
 }
 
-/** The URL for an action that affects node `id`: that of another node, if one responds. */
-function urlAvoiding(id: number | undefined): string {
-  const sample = latest.value;
-  if (sample === null || id === undefined || sample.asked !== id) return base.value;
-  const other = sample.nodes.find((node) => node.id !== id && node.status !== null);
-  return other === undefined ? base.value : (baseUrlOf(other) ?? base.value);
+/** The URL of a responding node other than `id`; null if the page can reach none. */
+function urlAvoiding(id: number): string | null {
+  const other = latest.peek()?.nodes.find((node) => node.id !== id && node.status !== null);
+  return other === undefined ? null : baseUrlOf(other);
 }
 
 /** Explains why fault injection is locked on a demo cluster. */

@@ -8,7 +8,7 @@ import { latest } from "./state.ts";
 import { type Flag, shortClusterId } from "../../lib/connected_command.ts";
 import { type Hint, hintText } from "../../lib/errors.ts";
 
-const copied = signal<string | null>(null);
+const copied = signal<{ readonly text: string; readonly remark: string } | null>(null);
 
 /** Null until a node has responded. */
 const clusterId = computed(() => {
@@ -34,10 +34,13 @@ export function CommandLine({
   const text = runsElsewhere ? hintText(command) : connectedText(command);
   const copy = async (): Promise<void> => {
     // Browsers allow clipboard access only over HTTPS or on localhost.
-    await navigator.clipboard.writeText(text).catch(() => undefined);
-    copied.value = text;
+    const isCopied = await navigator.clipboard.writeText(text).then(
+      () => true,
+      () => false,
+    );
+    const result = (copied.value = { text, remark: isCopied ? " copied" : " not copied: the browser denied it" });
     setTimeout(() => {
-      if (copied.value === text) copied.value = null;
+      if (copied.value === result) copied.value = null;
     }, 1500);
   };
   const canCopy = window.isSecureContext;
@@ -45,7 +48,7 @@ export function CommandLine({
   return (
     <button type="button" class="command" title="Copy" onClick={() => void copy()}>
       <code>{text}</code>
-      <span aria-live="polite">{copied.value === text ? " copied" : ""}</span>
+      <span aria-live="polite">{copied.value?.text === text ? copied.value.remark : ""}</span>
     </button>
   );
 }

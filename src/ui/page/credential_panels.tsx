@@ -1,6 +1,6 @@
 /** The lists of client certificates and of join tokens, and their revocation. The page never has their secrets. */
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { remainingAccessHints } from "../../api/remaining_access.ts";
 import type { Json } from "../../api/types.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
@@ -10,9 +10,10 @@ import { AccessList } from "./access_list.tsx";
 import { certificates, joinTokens, policy, policyStaleness, readCredentials } from "./access_state.ts";
 import * as api from "./api.ts";
 import { CommandLine, connectedText } from "./command_line.tsx";
-import { ErrorNotice, useFormFocus } from "./form.tsx";
+import { useFormFocus } from "./form.tsx";
 import { advertisedHosts, named } from "./hosts.ts";
 import { view } from "./state.ts";
+import { CancelButton, Submission, SubmissionError, SubmitButton } from "./submission.tsx";
 import { capitalize, dateTime } from "./texts.ts";
 import { displayName } from "./bytes.ts";
 
@@ -152,7 +153,11 @@ function tokenRevocation(id: string): Revocation {
     subject: `the join token ${id}`,
     consequence: "No host can join with the token any more. Members that have joined with it are not affected.",
     command: proa`token revoke ${id}`,
-    send: () => api.call("DELETE /v1/join/tokens/{name}", { name: id }),
+    async send() {
+      const response = await api.call("DELETE /v1/join/tokens/{name}", { name: id });
+      // The id is from the list, so the token is revoked already, as after a lost response.
+      return !response.ok && response.code === "NOT_FOUND" ? { ok: true, value: null } : response;
+    },
   };
 }
 
@@ -188,31 +193,28 @@ function Confirmation({
   readonly revocation: Revocation;
   readonly close: () => void;
 }): JSX.Element {
-  const [isSending, setSending] = useState(false);
-  const [error, setError] = useState<string | null>(null);
+  const submission = useMemo(() => new Submission(), []);
   const form = useFormFocus<HTMLDivElement>();
-  const revoke = async (): Promise<void> => {
-    setSending(true);
-    const response = await send();
-    if (response.ok) return readCredentials().then(close);
-    setError(api.failureText(response));
-    setSending(false);
-  };
+  const revoke = (): Promise<void> =>
+    submission.run(`Revocation of ${subject}`, async () => {
+      const response = await send();
+      if (!response.ok) return api.writeFailureText(response);
+      await readCredentials().then(close);
+      return null;
+    });
   return (
     <div ref={form} class="plan" role="group" aria-label="Confirm the revocation" tabIndex={-1}>
       <p>
         <b>Revoke {subject}?</b> This is permanent. {consequence}
       </p>
       <div class="row">
-        <button type="button" class="danger" disabled={isSending} onClick={() => void revoke()}>
+        <SubmitButton submission={submission} class="danger" progress="Revoking…" onClick={revoke}>
           Revoke permanently
-        </button>
-        <button type="button" onClick={close}>
-          Cancel
-        </button>
+        </SubmitButton>
+        <CancelButton submission={submission} onClick={close} />
         <CommandLine command={command} />
       </div>
-      <ErrorNotice text={error} />
+      <SubmissionError submission={submission} />
     </div>
   );
 }

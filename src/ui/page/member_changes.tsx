@@ -1,7 +1,7 @@
 /** Membership changes. The leader previews each change in a dry run. A cluster with its own CA grows by join tokens. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
 import { hostsOf } from "../../lib/node_hosts.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
@@ -13,7 +13,8 @@ import { hostOf, named } from "./hosts.ts";
 import { session } from "./session.ts";
 import { knownServices } from "./state.ts";
 import { duration, list, moment } from "./texts.ts";
-import { ErrorNotice, fieldOf, submitTo, useFormFocus } from "./form.tsx";
+import { CancelButton, Submission, SubmissionError, SubmitButton } from "./submission.tsx";
+import { fieldOf, submitTo, useFormFocus } from "./form.tsx";
 import { rotationCommand } from "../../lib/rotation_advice.ts";
 import { hintText, proa, type SuggestedCommand } from "../../lib/errors.ts";
 
@@ -22,21 +23,26 @@ interface Plan {
   readonly command: SuggestedCommand;
   /** The planned membership, or why the change is not possible. */
   readonly outcome: api.ApiResponse<Json<"memberChangeResult">>;
+  /** Whether the response to an earlier attempt was lost. */
+  mayBeApplied?: boolean;
 }
 
 const plan = signal<Plan | null>(null);
-const isBusy = signal(false);
+/** One preview or change runs at a time. */
+const membership = new Submission();
 const isAdding = signal(false);
 /** What the operator must do after the last change. */
 const nextStep = signal<{ readonly text: string; readonly command: SuggestedCommand } | null>(null);
-const joinToken = signal<api.ApiResponse<Json<"newJoinToken">> | null>(null);
+const joinToken = signal<Json<"newJoinToken"> | null>(null);
 const joinTokenTtlMs = 3_600_000;
 
 // The next user of this tab must not see the token.
-session.subscribe(() => {
+session.subscribe(closeForms);
+
+function closeForms(): void {
   isAdding.value = false;
-  joinToken.value = null;
-});
+  plan.value = joinToken.value = null;
+}
 
 export function AddButton({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const toggle = (): void => {
@@ -63,7 +69,7 @@ export function MemberActions({ node: { id, isVoter } }: { readonly node: NodeVi
           type="button"
           class="chip"
           aria-label={`Promote ${hostOf(id)}`}
-          disabled={isBusy.value}
+          disabled={membership.isRunning.value}
           onClick={() => void previewChange({ promote: id }, proa`cluster promote ${id}`)}
         >
           Promote
@@ -73,7 +79,7 @@ export function MemberActions({ node: { id, isVoter } }: { readonly node: NodeVi
         type="button"
         class="chip"
         aria-label={`Remove ${hostOf(id)}`}
-        disabled={isBusy.value}
+        disabled={membership.isRunning.value}
         onClick={() => void previewChange({ remove: id }, proa`cluster remove ${id}`)}
       >
         Remove
@@ -85,13 +91,14 @@ export function MemberActions({ node: { id, isVoter } }: { readonly node: NodeVi
 /** The form, the preview or the next step of the change that is in progress. */
 export function MemberChange({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const taken = cluster.nodes.flatMap(({ id, status }) => [id, ...(status?.members.retired ?? [])]);
-  useEffect(() => () => void (plan.value = null), []); // a preview would be outdated when the user returns
+  // When the user returns, a preview would be outdated, and a token would be on the screen unasked.
+  useEffect(() => closeForms, []);
   const token = joinToken.value;
   return (
     <>
       {isAdding.value &&
-        (token?.ok === true ? (
-          <JoinCommand cluster={cluster} joinToken={token.value} />
+        (token !== null ? (
+          <JoinCommand cluster={cluster} joinToken={token} />
         ) : isManaged() ? (
           <TokenOffer />
         ) : (
@@ -115,13 +122,13 @@ function isManaged(): boolean {
 /** Explains what a join token permits before the user creates one. */
 function TokenOffer(): JSX.Element {
   const ref = useFormFocus<HTMLDivElement>(); // not on the button, which a repeated Enter would press
-  const create = async (): Promise<void> => {
-    const user = session.value;
-    isBusy.value = true;
-    const response = await api.call("POST /v1/join/tokens", { body: { ttl_ms: joinTokenTtlMs } });
-    isBusy.value = false;
-    if (user === session.value) joinToken.value = response;
-  };
+  const submission = useMemo(() => new Submission(), []);
+  const create = (): Promise<void> =>
+    submission.run("Creation of a join token", async () => {
+      const response = await api.call("POST /v1/join/tokens", { body: { ttl_ms: joinTokenTtlMs } });
+      if (response.ok && ref.current?.isConnected === true) joinToken.value = response.value;
+      return response.ok ? null : api.writeFailureText(response);
+    });
   return (
     <div ref={ref} tabIndex={-1} class="plan" role="group" aria-label="New join token">
       <p>
@@ -129,14 +136,12 @@ function TokenOffer(): JSX.Element {
         full access to the cluster.
       </p>
       <div class="row">
-        <button type="button" class="main" disabled={isBusy.value} onClick={() => void create()}>
+        <SubmitButton submission={submission} class="main" progress="Creating…" onClick={create}>
           Create a join token
-        </button>
-        <button type="button" onClick={() => (isAdding.value = false)}>
-          Cancel
-        </button>
+        </SubmitButton>
+        <CancelButton submission={submission} onClick={closeForms} />
       </div>
-      <ErrorNotice text={joinToken.value?.ok === false ? api.failureText(joinToken.value) : null} />
+      <SubmissionError submission={submission} />
     </div>
   );
 }
@@ -165,29 +170,45 @@ function JoinCommand(props: { readonly cluster: ClusterView; readonly joinToken:
 
 const send = (body: Json<"memberChange">) => api.call("POST /v1/members", { body }, { timeoutMs: 10_000, reads: 1 });
 
-async function previewChange(change: Json<"memberChange">, command: SuggestedCommand): Promise<void> {
-  isBusy.value = true;
-  nextStep.value = null;
-  plan.value = { change, command, outcome: await send({ ...change, plan: true }) };
-  isBusy.value = false;
+function previewChange(change: Json<"memberChange">, command: SuggestedCommand): Promise<void> {
+  return membership.run("Preview", async () => {
+    nextStep.value = null;
+    plan.value = { change, command, outcome: await send({ ...change, plan: true }) };
+    return null;
+  });
 }
 
-async function applyChange({ change }: Plan): Promise<void> {
-  isBusy.value = true;
-  const outcome = await send(change);
-  isBusy.value = false;
-  if (!outcome.ok) {
-    plan.value = plan.value === null ? null : { ...plan.value, outcome };
-    return;
+/** Resolves to the error, or to null. */
+async function applyChange(shown: Plan): Promise<string | null> {
+  const { change } = shown;
+  // A member change has no request id, and the leader rejects its repetition.
+  if (shown.mayBeApplied === true && (await isApplied(change))) {
+    finishChange(change, { needsCaRotation: "remove" in change && isManaged() });
+    return null;
   }
-  plan.value = null;
-  isAdding.value = false;
+  const outcome = await send(change);
+  if (outcome.ok) finishChange(change, { needsCaRotation: outcome.value.needs_ca_rotation === true });
+  else shown.mayBeApplied ||= outcome.isUncertain === true;
+  return outcome.ok ? null : api.writeFailureText(outcome);
+}
+
+async function isApplied(change: Json<"memberChange">): Promise<boolean> {
+  const members = await api.getReport("GET /v1/members");
+  if (members === null) return false;
+  if ("remove" in change) return members.retired.includes(change.remove);
+  if ("promote" in change) return members.voters.includes(change.promote);
+  const added = "add" in change ? change.add : null;
+  return members.servers.some(({ id, replicate }) => id === added?.id && replicate === added.replicate);
+}
+
+function finishChange(change: Json<"memberChange">, { needsCaRotation }: { readonly needsCaRotation: boolean }): void {
+  closeForms();
   if ("add" in change) {
     const { id } = change.add;
     const command = proa`node start --id ${id} --join ${knownServices()[0] ?? location.host} --data ${`./n${id}`}`;
     const host = hostsOf([change.add]).get(id) ?? "its host";
     nextStep.value = { text: `The node was added as a learner. Start it on ${host}, then promote it:`, command };
-  } else if (outcome.value.needs_ca_rotation === true) {
+  } else if (needsCaRotation) {
     const text =
       "The removed host still has the key of the cluster's CA. Erase its disk, or replace the CA, and renew the contexts of all clients during the overlap:";
     nextStep.value = { text, command: rotationCommand() };
@@ -215,24 +236,18 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
       </p>
       <div class="row">
         {outcome.ok && (
-          <button
-            type="button"
+          <SubmitButton
+            submission={membership}
             class={"remove" in change ? "danger" : "main"}
-            disabled={isBusy.value}
-            onClick={() => void applyChange(shown)}
+            progress="Applying…"
+            onClick={() => membership.run(actionText(change), () => applyChange(shown))}
           >
-            {isBusy.value ? "Applying…" : actionText(change)}
-          </button>
+            {actionText(change)}
+          </SubmitButton>
         )}
-        <button
-          type="button"
-          onClick={() => {
-            plan.value = null;
-          }}
-        >
-          Cancel
-        </button>
+        <CancelButton submission={membership} onClick={() => (plan.value = null)} />
       </div>
+      <SubmissionError submission={membership} />
     </div>
   );
 }
@@ -259,7 +274,7 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
     const field = (name: string): string => fieldOf(form, name).trim();
     const [id, replicate, service] = [Number(field("id")), field("replicate"), field("service")];
     const add = { id, replicate, service: service === "" ? defaultClientAddress(replicate) : service };
-    void previewChange({ add }, proa`cluster add ${id} ${replicate} --learner`);
+    void previewChange({ add }, proa`cluster add ${id} ${replicate} ${service === "" ? [] : [service]} --learner`);
   };
   return (
     <form ref={ref} class="form inset" onSubmit={submitTo(send)}>
@@ -276,7 +291,9 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
           Client address
           <input name="service" placeholder="peer port + 1000" autocomplete="off" spellcheck={false} />
         </label>
-        <button class="main">Preview</button>
+        <SubmitButton submission={membership} class="main" progress="Checking…">
+          Preview
+        </SubmitButton>
       </div>
       <p class="small dim">
         The node joins as a learner and votes after it is promoted. The ID of a removed node cannot be reused.
