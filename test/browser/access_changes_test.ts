@@ -160,6 +160,7 @@ async function revertsAfterPreview(page: Page, root: Client, revision: number): 
   const panel = page.getByRole("group", { name: `Revert of revision ${revision}` });
   const before = await root.revision();
   await page.getByRole("button", { name: `Revert revision ${revision}…` }).click();
+  await panel.getByLabel("all or nothing").uncheck();
   await panel.getByText("The revert will restore 2 keys, delete 2 keys, skip 2 keys.").waitFor();
   await panel.getByText("Last written by root").waitFor();
   expect((await textsOf(panel.getByRole("listitem"))).toSorted()).toEqual([
@@ -167,7 +168,7 @@ async function revertsAfterPreview(page: Page, root: Client, revision: number): 
     "skip app/gone (its lease has ended)",
     expect.stringMatching(/^skip app\/later \(it has been changed since\) Last written by root \(revision \d+/),
   ]);
-  await panel.getByText(`proa kv revert --prefix app/ --rev ${revision - 1} --until ${revision}`).waitFor();
+  await panel.getByText(`proa kv revert --prefix app/ --rev ${revision - 1} --until ${revision} --no-atomic`).waitFor();
   expect(await root.revision()).toBe(before);
 
   await root.put("app/raced", "3");

@@ -113,7 +113,7 @@ async function revertsApplyAtOnce(page: Page, client: Client): Promise<void> {
   const { revision } = await client.apply("deployed/", valuesOf("new"));
   await visit(page, "?view=changes&prefix=deployed/");
   await revertButton(page, revision).click();
-  await page.getByRole("button", { name: "Revert 300 keys" }).waitFor();
+  await page.getByLabel("all or nothing").uncheck();
   await client.put("deployed/7", "hotfix");
   await confirm(page, "Revert 300 keys", "The revert restored 299 keys, skipped 1 key.");
   const { changed, revision: last } = await client.apply("deployed/", valuesOf("old"), { dryRun: true });
@@ -124,7 +124,8 @@ async function revertsApplyAtOnce(page: Page, client: Client): Promise<void> {
   await visit(page, "?view=changes&prefix=deployed/");
   await revertButton(page, last).click();
   await page.getByRole("button", { name: "Revert 299 keys" }).click();
-  await page.getByText("It will take several revisions").waitFor();
+  await page.getByText("The revert is too large for one revision. To revert in parts").waitFor();
+  await page.getByLabel("all or nothing").uncheck();
   expect(await client.revision()).toBe(last);
   await confirm(page, "Revert 299 keys", "The revert restored 299 keys.");
   await page.getByText(`It took ${(await client.revision()) - last} revisions`).waitFor();

@@ -169,18 +169,15 @@ export async function revertsAllOrNothing(page: Page, root: Client): Promise<voi
   const { revision } = await deploy("2");
   await visit(page, "?view=changes&prefix=atomic/");
   await revertButton(page, revision).click();
-  await page.getByLabel("all or nothing").check();
-  await page.getByText(`--until ${revision} --atomic`).waitFor();
+  await button(page, "Revert 3 keys").waitFor();
   await root.put("atomic/b", "hotfix");
   await confirm(page, "Revert 3 keys", "Nothing was changed: a key has changed since the preview.");
   await page.getByText("atomic/b (it has been changed since)").waitFor();
-  expect([await button(page, "Revert 2 keys").isDisabled(), await values()]).toEqual([true, "2 hotfix 2"]);
-  await expectPresentable(page, "changes-atomic");
+  expect([await button(page, "Revert 2 keys").count(), await values()]).toEqual([0, "2 hotfix 2"]);
 
   await root.put("atomic/b", "1");
   await button(page, "Cancel").click();
   await revertButton(page, revision).click();
-  await page.getByLabel("all or nothing").check();
   await confirm(page, "Revert 2 keys", "The revert kept 1 key, restored 2 keys.");
   expect(await values()).toBe("1 1 1");
 }

@@ -88,6 +88,7 @@ export async function revertsWithMessage(page: Page, root: Client, host: LocalHo
   await revertButton(page, revision).click();
   await page.locator('[data-outcome="conflict"]', { hasText: /undo\/b.*by root.*incident 42/ }).waitFor();
   await fillMessage(page, message);
+  await page.getByLabel("all or nothing").uncheck();
   await expectPresentable(page, "changes-revert");
   await confirm(page, "Revert 2 keys", "The revert restored 2 keys, skipped 1 key.");
   expect(await newestMessage()).toBe(message);

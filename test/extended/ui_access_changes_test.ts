@@ -76,6 +76,7 @@ async function revertsLargeValues(page: Page, client: Client): Promise<void> {
   await page.getByRole("button", { name: "Show diff of large/5" }).first().click();
   await page.getByText("-(too large to compare, 7 MiB)").waitFor();
   await revertButton(page, revision).click();
+  await page.getByLabel("all or nothing").uncheck({ timeout: revertTimeoutMs });
   await confirm(page, "Revert 1 key", "The revert kept 1 key, restored 1 key, skipped 4 keys.");
   expect(Buffer.compare((await client.get("large/5"))?.value ?? new Uint8Array(), values[5])).toBe(0);
 }
@@ -91,7 +92,8 @@ async function revertsLargeRevision(page: Page, client: Client): Promise<void> {
   await entry.getByText(/at least [\d,]+ keys/).waitFor();
   await page.locator(`[data-revision="${revision - 1}"]`).waitFor();
   await revertButton(page, revision).click();
-  await page.getByText("The revert will restore 99,999 keys, skip 1 key.").waitFor({ timeout: revertTimeoutMs });
+  await page.getByLabel("all or nothing").uncheck({ timeout: revertTimeoutMs });
+  await page.getByText("The revert will restore 99,999 keys, skip 1 key.").waitFor();
   await expectPresentable(page, "changes-large");
   await entry.getByRole("button", { name: "Show more keys", exact: true }).click();
   await until(async () => (await entry.getByRole("link", { name: "many/" }).count()) === 206);

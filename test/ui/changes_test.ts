@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { commands } from "../../cli/commands/index.ts";
 import { traitsOf } from "../../cli/parser/command.ts";
-import { differences, expectedOutcome, revert } from "../../src/client/keys/revert.ts";
+import { differences, expectedResults, revert } from "../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
 import { entriesOf, type HistoryPage, type Item, withNewer } from "../../src/ui/page/change_feed.ts";
 import { connectedParts } from "../../src/ui/page/page_commands.ts";
@@ -75,7 +75,7 @@ test("a diff has a bounded number of bounded lines", () => {
 
 test("a command quotes its key, and encodes a key that cannot be typed", () => {
   const cases = [
-    [{ prefix: "" }, "--prefix '' --rev 4 --until 5"],
+    [{ prefix: "" }, "--prefix '' --rev 4 --until 5 --allow-empty-prefix"],
     [{ prefix: "a b'$(c)" }, "--prefix 'a b'\\''$(c)' --rev 4 --until 5"],
     [{ prefix: "-a", space: "x" }, "--prefix=-a --rev 4 --until 5 --space x"],
     [{ prefix: "a\xff" }, "--prefix a%FF --rev 4 --until 5 --key-encoding percent"],
@@ -149,11 +149,9 @@ test("the preview of a revert predicts the outcome of every key", () =>
     await write(2);
     const changes = await Array.fromAsync(differences(client, {}, span, { leases: true }));
     const predicted = new Map<string, string>();
-    for (const change of changes) {
-      const present = { current: await client.get(change.key), hasLease: change.before?.lease === leases.live };
-      predicted.set(Buffer.from(change.key).toString(), expectedOutcome(change, present));
-    }
+    for await (const { key, outcome } of expectedResults(revertStoreOf(client), changes))
+      predicted.set(Buffer.from(key).toString(), outcome);
     const results = await Array.fromAsync(revert(revertStoreOf(client), changes));
     expect(predicted).toEqual(new Map(results.map(({ key, outcome }) => [Buffer.from(key).toString(), outcome])));
-    expect(new Set(predicted.values()).size).toBe(6);
+    expect(new Set(predicted.values()).size).toBe(7);
   }));

@@ -12,6 +12,7 @@ import {
   keyChangeOf,
   type Scope,
 } from "./change_feed.ts";
+import type { KeyRange } from "./key_ranges.ts";
 import { lockTrafficTest } from "./lock_traffic.ts";
 import type { Version } from "./shapes.ts";
 import { integer } from "./texts.ts";
@@ -23,6 +24,9 @@ export interface Stretch {
   readonly revision: number;
   readonly compactedRevision: number;
 }
+
+/** The keys whose history is read. */
+type Selection = Scope | { readonly space: string; readonly range: KeyRange };
 
 const revisionsPerPage = 25;
 /** Lock traffic can outnumber the other revisions by far, so it is skipped in larger pages. */
@@ -88,7 +92,7 @@ export async function lastRevisionOf(space: string, key: Bytes): Promise<History
 
 /** The changes of one revision, page by page. Throws unless the state before the revision is retained. */
 export async function* differencesIn(
-  scope: Scope,
+  scope: Selection,
   revision: number,
   consistency: "stale" | "linearizable",
 ): AsyncGenerator<readonly Difference[], void, void> {
@@ -110,7 +114,7 @@ export function stateOf(key: Uint8Array, version: Version): KeyState {
 
 /** The events of one revision, page by page. */
 export async function* eventsIn(
-  scope: Scope,
+  scope: Selection,
   revision: number,
   query: QueryInput<"GET /v1/history"> = {},
 ): AsyncGenerator<HistoryPage["revisions"][number]["events"], void, void> {
@@ -128,8 +132,16 @@ function compactedError(revision: number): api.RequestError {
   return new api.RequestError({ ok: false, status: 410, code: "COMPACTED", message, hint: "" });
 }
 
-async function readPage({ space, key, prefix }: Scope, query: QueryInput<"GET /v1/history">): Promise<HistoryPage> {
-  const range =
-    key === null ? { prefix: toUint8Array(prefix) } : { start: toUint8Array(key), end: toUint8Array(`${key}\0`) };
-  return api.orThrow(await api.getChanges({ ...range, ...query }, { space, timeoutMs: api.largeTimeoutMs }));
+async function readPage(selection: Selection, query: QueryInput<"GET /v1/history">): Promise<HistoryPage> {
+  const options = { space: selection.space, timeoutMs: api.largeTimeoutMs };
+  return api.orThrow(await api.getChanges({ ...rangeQueryOf(selection), ...query }, options));
+}
+
+function rangeQueryOf(selection: Selection): QueryInput<"GET /v1/history"> {
+  if ("range" in selection) {
+    const { start, end } = selection.range;
+    return { start: toUint8Array(start), end: end === null ? null : toUint8Array(end) };
+  }
+  const { key, prefix } = selection;
+  return key === null ? { prefix: toUint8Array(prefix) } : { start: toUint8Array(key), end: toUint8Array(`${key}\0`) };
 }

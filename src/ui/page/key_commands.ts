@@ -1,7 +1,7 @@
 /** The `proa kv` commands that correspond to the views Keys and Changes. Pure. */
 import { percentEncode, utf8Text, isTypableKey } from "../../lib/key_text.ts";
 import { operandWords, optionWords } from "../../lib/shell_quote.ts";
-import { type Bytes, toUint8Array } from "./bytes.ts";
+import { type Bytes, commonFolder, toUint8Array } from "./bytes.ts";
 import type { Scope } from "./change_feed.ts";
 import { defaultSpace } from "./place.ts";
 import { proa, type SuggestedCommand } from "../../lib/errors.ts";
@@ -13,7 +13,18 @@ export function revisionCommand(
   revision: number,
   options: readonly string[] = [],
 ): SuggestedCommand {
-  return kvCommand(subcommand, scope, ["--rev", String(revision - 1), "--until", String(revision), ...options]);
+  const span = ["--rev", String(revision - 1), "--until", String(revision)];
+  const isEverything = subcommand === "revert" && scope.key === null && scope.prefix === "";
+  return kvCommand(subcommand, scope, [...span, ...(isEverything ? ["--allow-empty-prefix"] : []), ...options]);
+}
+
+/** A scope with all of `keys`. It is `scope` itself if that is a key or a prefix which has them. */
+export function scopeOfKeys(scope: Scope, keys: readonly Bytes[]): Scope {
+  const { space, key, prefix } = scope;
+  if (keys.every((one) => (key === null ? prefix !== "" && one.startsWith(prefix) : one === key))) return scope;
+  return keys.length === 1
+    ? { space, key: keys[0] ?? "", prefix: "" }
+    : { space, key: null, prefix: commonFolder(keys) };
 }
 
 export function kvCommand(

@@ -1,29 +1,38 @@
 /** Shows what a revert will do to each key, asks for the second click, and shows the result. */
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import type { RevertOutcome } from "../../client/keys/revert.ts";
+import { isObstacle, isWritten, type RevertOutcome } from "../../client/keys/revert.ts";
 import { unreachable } from "../../lib/assert.ts";
 import { optionWords } from "../../lib/shell_quote.ts";
 import { LastWrite } from "./attribution.tsx";
 import type { Bytes } from "./bytes.ts";
-import type { Scope } from "./change_feed.ts";
 import { useHold } from "./change_state.ts";
 import { CommandLine } from "./command_line.tsx";
-import { ErrorNotice, submitTo, useFormFocus } from "./form.tsx";
-import { revisionCommand } from "./key_commands.ts";
+import { submitTo, useFormFocus } from "./form.tsx";
+import { revisionCommand, scopeOfKeys } from "./key_commands.ts";
 import { defaultSpace } from "./location.ts";
 import { useExcerpt } from "./long_list.tsx";
 import { MessageField } from "./message_field.tsx";
 import { KeyText } from "./permission_text.tsx";
-import { currentRevert, isObstacle, type Outcomes, type Revert, runRevert, writes } from "./revert_state.ts";
+import {
+  currentRevert,
+  type Outcomes,
+  type Preview,
+  type Revert,
+  type RevertOptions,
+  revertSubmission,
+  runRevert,
+} from "./revert_state.ts";
 import { staleness } from "./state.ts";
+import { SubmissionError } from "./submission.tsx";
 import { integer, plural } from "./texts.ts";
 
 /** In the order of the list: the skipped keys need attention, so they come first. */
 const outcomeTexts = [
   { outcome: "conflict", planned: "skip", done: "skipped", reason: "it has been changed since" },
-  { outcome: "lease_expired", planned: "skip", done: "skipped", reason: "its lease has ended" },
+  { outcome: "permanent", planned: "skip", done: "skipped", reason: "its old lease has ended, and it has none now" },
   { outcome: "too_large", planned: "skip", done: "skipped", reason: "its old value is too large to write" },
+  { outcome: "lease_expired", planned: "skip", done: "skipped", reason: "its lease has ended" },
   { outcome: "lock", planned: "skip", done: "skipped", reason: "it belongs to a lock" },
   { outcome: "deleted", planned: "delete", done: "deleted", reason: null },
   { outcome: "restored", planned: "restore", done: "restored", reason: null },
@@ -38,38 +47,46 @@ export function RevertPanel({ revert }: { readonly revert: Revert }): JSX.Elemen
   const { scope, revision } = revert.target;
   const form = useFormFocus<HTMLDivElement>();
   const hasEnded = revert.step === "done" || revert.step === "failed";
-  const canRun = revert.step === "planned" && revert.forbiddenKey === null && revert.outcomes.values().some(writes);
   const [message, setMessage] = useState<string>();
-  const [isAtomic, setAtomic] = useState(false);
-  const isBlocked = canRun && isAtomic && revert.outcomes.values().some(isObstacle);
+  const [isAtomic, setAtomic] = useState(true);
+  const preview = revert.step === "planned" && revert.forbiddenKey === null ? revert : null;
+  const offer = useMemo(() => preview && offerOf(preview, isAtomic), [preview, isAtomic]);
+  const hasWork = preview?.outcomes.values().some((outcome) => isWritten(outcome) || outcome === "conflict") === true;
+  const run = (): void => {
+    if (preview !== null && offer !== null) void runRevert(preview, { message, mode: offer.mode });
+  };
+  // Enter in the field must not overwrite a later write.
+  const submit = (): void => {
+    if (offer?.mode !== "overwrite" && staleness.value === null) run();
+  };
   const options = [
-    ...(isAtomic ? ["--atomic"] : []),
+    ...(isAtomic ? [] : ["--no-atomic"]),
     ...(message === undefined ? [] : optionWords("message", message)),
   ];
-  const run = (): void => {
-    if (canRun) void runRevert(revert, { message, isAtomic });
-  };
   useHold();
   return (
     <div ref={form} class="revert" role="group" aria-label={`Revert of revision ${revision}`} tabIndex={-1}>
       <h3>
-        Revert of revision {integer(revision)} <span class="dim">for {scopeText(scope)}</span>
+        Revert of revision {integer(revision)}{" "}
+        <span class="dim">
+          {revert.step === "planned" && revert.readable !== null && "for the keys that you may read "}
+          {scope.space !== defaultSpace && `in space ${scope.space}`}
+        </span>
       </h3>
       <Progress revert={revert} isAtomic={isAtomic} />
-      <form class="form" onSubmit={submitTo(run)}>
-        {canRun && <MessageField initial={message} onChange={setMessage} />}
-        {canRun && revert.outcomes.size > 1 && !revert.isSplit && (
+      <form class="form" onSubmit={submitTo(submit)}>
+        {hasWork && <MessageField initial={message} onChange={setMessage} />}
+        {hasWork && preview.outcomes.size > 1 && (
           <label class="small row">
             <input type="checkbox" checked={isAtomic} onChange={() => setAtomic(!isAtomic)} />
             all or nothing
-            {isBlocked && <span class="warning">The revert cannot run, because it would skip a key.</span>}
           </label>
         )}
-        {revert.step === "planned" && <ErrorNotice text={revert.rejection ?? null} />}
+        <SubmissionError submission={revertSubmission} />
         <div class="row">
-          {canRun && (
-            <button class="danger" disabled={staleness.value !== null || isBlocked}>
-              Revert {plural([...revert.outcomes.values()].filter(writes).length, "key")}
+          {offer !== null && (
+            <button key={offer.mode} type="button" class="danger" disabled={staleness.value !== null} onClick={run}>
+              {offer.label}
             </button>
           )}
           {revert.step !== "running" && (
@@ -77,46 +94,57 @@ export function RevertPanel({ revert }: { readonly revert: Revert }): JSX.Elemen
               {hasEnded ? "Close" : "Cancel"}
             </button>
           )}
-          <CommandLine command={revisionCommand("revert", scope, revision, options)} />
+          {preview !== null && offer !== null && offer.mode !== "overwrite" && (
+            <CommandLine
+              command={revisionCommand("revert", scopeOfKeys(scope, [...preview.outcomes.keys()]), revision, options)}
+            />
+          )}
         </div>
       </form>
     </div>
   );
 }
 
-function scopeText({ space, key, prefix }: Scope): JSX.Element {
-  return (
-    <>
-      {key !== null ? "the key " : prefix === "" ? "all keys" : "the prefix "}
-      {(key ?? prefix) !== "" && <KeyText bytes={key ?? prefix} />}
-      {space !== defaultSpace && ` in space ${space}`}
-    </>
-  );
+/** The button that starts the revert; null if the revert cannot run, or would write nothing. */
+function offerOf(
+  preview: Preview,
+  isAtomic: boolean,
+): { readonly mode: RevertOptions["mode"]; readonly label: string } | null {
+  const { outcomes, conflicts, isTooLarge } = preview;
+  if (!isAtomic || !isBlocked(preview)) {
+    const count = [...outcomes.values()].filter(isWritten).length;
+    return count === 0 ? null : { mode: isAtomic ? "atomic" : "partial", label: `Revert ${plural(count, "key")}` };
+  }
+  const staysBlocked = outcomes.entries().some(([key, outcome]) => isObstacle(conflicts.get(key)?.outcome ?? outcome));
+  if (isTooLarge || staysBlocked) return null;
+  const changed = conflicts.size === 1 ? "the changed key" : `the ${integer(conflicts.size)} changed keys`;
+  return { mode: "overwrite", label: `Revert, and restore ${changed} too` };
 }
 
-function Progress({ revert, isAtomic }: { readonly revert: Revert; readonly isAtomic: boolean }): JSX.Element {
+/** Whether an atomic revert would write nothing. */
+function isBlocked({ outcomes, isTooLarge }: Preview): boolean {
+  return isTooLarge || outcomes.values().some(isObstacle);
+}
+
+function Progress({ revert, isAtomic }: { readonly revert: Revert; readonly isAtomic: boolean }): JSX.Element | null {
   const counted = (count: number): string => (count === 0 ? "" : ` ${plural(count, "key")} so far.`);
+  const { space } = revert.target.scope;
   switch (revert.step) {
     case "planning":
       return <p class="dim">Checking the keys…{counted(revert.keyCount)}</p>;
     case "planned":
       return (
         <>
-          <OutcomeList outcomes={revert.outcomes} space={revert.target.scope.space} tense="planned" />
-          {revert.isSplit && (
-            <p class="warning" role="alert">
-              This revert is too large for one request to this node. It will take several revisions, so programs will
-              see it in parts. Nothing has been changed yet.
-            </p>
+          <OutcomeList
+            outcomes={revert.outcomes}
+            space={space}
+            tense="planned"
+            blockage={isAtomic && isBlocked(revert) ? blockageText(revert) : null}
+          />
+          {revert.isTooLarge && !isAtomic && (
+            <p class="warning">The revert may take several revisions, so programs may see it in parts.</p>
           )}
-          {revert.forbiddenKey === null ? (
-            revert.outcomes.values().some(writes) && (
-              <p class="dim small">
-                A revert makes new writes, which you can revert while the history has them. A key that changes before
-                you confirm {isAtomic ? "stops the whole revert" : "is skipped"}.
-              </p>
-            )
-          ) : (
+          {revert.forbiddenKey !== null && (
             <p class="error" role="alert">
               You cannot revert this revision: you may not write <KeyText bytes={revert.forbiddenKey} />.
             </p>
@@ -128,31 +156,41 @@ function Progress({ revert, isAtomic }: { readonly revert: Revert; readonly isAt
     case "done":
       return (
         <>
-          <OutcomeList outcomes={revert.outcomes} space={revert.target.scope.space} tense="done" />
+          <OutcomeList outcomes={revert.outcomes} space={space} tense="done" blockage={null} />
           {revert.revisionCount > 1 && (
             <p class="warning">It took {plural(revert.revisionCount, "revision")}, so programs saw it in parts.</p>
           )}
         </>
       );
-    case "failed": {
-      const state = revert.hasStarted ? "Some keys may be reverted already." : "Nothing was changed.";
-      const retry = revert.hasStarted ? " Revert the revision again to continue." : "";
-      const advice = revert.isCompacted ? " This revision can no longer be reverted." : retry;
-      return <ErrorNotice text={`${revert.message}. ${state}${advice}`} />;
-    }
+    case "failed":
+      return null;
     default:
       return unreachable(revert);
   }
+}
+
+function blockageText(preview: Preview): string {
+  if (preview.isTooLarge)
+    return "The revert is too large for one revision. To revert in parts, clear “all or nothing”.";
+  const count = [...preview.outcomes.values()].filter(isObstacle).length;
+  if (offerOf(preview, true) !== null)
+    return `The revert is blocked: ${plural(count, "key")} ${count === 1 ? "has" : "have"} changed since this revision.`;
+  const hasOthers = preview.outcomes.values().some(isWritten);
+  const remedy = hasOthers ? " To revert only the other keys, clear “all or nothing”." : "";
+  return `The revert is blocked by ${plural(count, "key")}.${remedy}`;
 }
 
 function OutcomeList({
   outcomes,
   space,
   tense,
+  blockage,
 }: {
   readonly outcomes: Outcomes;
   readonly space: string;
   readonly tense: Tense;
+  /** Why the revert cannot run as it is; null if it can. */
+  readonly blockage: string | null;
 }): JSX.Element {
   const groups = useMemo(() => {
     const keys = new Map<RevertOutcome, Bytes[]>(outcomeTexts.map(({ outcome }) => [outcome, []]));
@@ -165,14 +203,19 @@ function OutcomeList({
   const summary = [...counts].toReversed().map(([verb, count]) => `${verb} ${plural(count, "key")}`);
   return (
     <>
-      <p role="status">
+      <p role="status" class={blockage === null ? "" : "warning"}>
         {outcomes.size === 0
           ? "There is nothing to revert: the revision changed no value and no lease."
-          : `The revert ${tense === "planned" ? "will " : ""}${summary.join(", ")}.`}
+          : (blockage ?? `The revert ${tense === "planned" ? "will " : ""}${summary.join(", ")}.`)}
       </p>
       <div>
         {groups.map((group) => (
-          <OutcomeGroup key={group.outcome} verb={group[tense]} space={space} {...group} />
+          <OutcomeGroup
+            key={group.outcome}
+            verb={blockage !== null && isObstacle(group.outcome) ? "blocks" : group[tense]}
+            space={space}
+            {...group}
+          />
         ))}
       </div>
     </>
@@ -198,7 +241,7 @@ function OutcomeGroup({
     <ul class="touched" data-outcome={outcome}>
       {shown.map((key, at) => (
         <li key={key}>
-          <span class={writes(outcome) || outcome === "unchanged" ? "verb" : "verb warning"}>{verb}</span>
+          <span class={isWritten(outcome) || outcome === "unchanged" ? "verb" : "verb warning"}>{verb}</span>
           <span>
             <KeyText bytes={key} />
             {reason !== null && <span class="dim small"> ({reason})</span>}

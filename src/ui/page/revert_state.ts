@@ -1,9 +1,11 @@
-/** The revert of one revision: its preview, its run and its result. The decisions are those of `proa kv revert`. */
+/** The revert of one whole revision: its preview, its run and its result. The decisions are those of `proa kv revert`. */
 import { signal } from "@preact/signals";
 import {
   type Difference,
-  expectedOutcome,
+  expectedResults,
   fitsOneRevision,
+  isWritten,
+  type KeyState,
   needsRevert,
   revert,
   revertAtomically,
@@ -16,28 +18,38 @@ import { type Bytes, fromUint8Array } from "./bytes.ts";
 import type { Scope } from "./change_feed.ts";
 import { differencesIn } from "./change_reads.ts";
 import { releaseHolds } from "./change_state.ts";
+import { type KeyRange, partsOf, readableRanges } from "./key_ranges.ts";
 import { rightsOf } from "./permissions.ts";
 import { HttpRevertStore } from "./revert_store.ts";
 import { session } from "./session.ts";
 import { pollNow } from "./state.ts";
+import { Submission } from "./submission.tsx";
 
 export type Outcomes = ReadonlyMap<Bytes, RevertOutcome>;
 
-type Step =
-  | { readonly step: "planning"; readonly keyCount: number }
-  /** `forbiddenKey` is a key that the revert would write, and that the user may not write. With `isSplit`, it takes several revisions. */
-  | {
-      readonly step: "planned";
-      readonly outcomes: Outcomes;
-      readonly forbiddenKey: Bytes | null;
-      readonly isSplit: boolean;
-      /** Why the last attempt has written nothing. */
-      readonly rejection?: string;
-    }
-  | { readonly step: "running"; readonly keyCount: number }
-  | { readonly step: "done"; readonly outcomes: Outcomes; readonly revisionCount: number }
-  | { readonly step: "failed"; readonly message: string; readonly hasStarted: boolean; readonly isCompacted: boolean };
+export interface Preview {
+  readonly step: "planned";
+  /** The keys of the space that the user may read; null for all keys. */
+  readonly readable: readonly KeyRange[] | null;
+  readonly outcomes: Outcomes;
+  /** The keys that have changed since the revision: the state that the preview has found, and the outcome of its overwrite. */
+  readonly conflicts: ReadonlyMap<Bytes, { readonly current: KeyState | null; readonly outcome: RevertOutcome }>;
+  /** A key that the revert needs to write, and that the user may not write. */
+  readonly forbiddenKey: Bytes | null;
+  /** Whether the changes exceed one revision, so that the revert cannot be atomic. */
+  readonly isTooLarge: boolean;
+  /** Whether the response to an earlier attempt was lost. */
+  readonly mayBeApplied: boolean;
+}
 
+/** The text of a failure is in {@link revertSubmission}. */
+type Step =
+  | { readonly step: "planning" | "running"; readonly keyCount: number }
+  | Preview
+  | { readonly step: "done"; readonly outcomes: Outcomes; readonly revisionCount: number }
+  | { readonly step: "failed" };
+
+/** `scope` is that of the list. It does not limit the revert, because a part of a revision is a state that never existed. */
 interface Target {
   readonly scope: Scope;
   readonly revision: number;
@@ -47,114 +59,157 @@ export type Revert = Step & { readonly target: Target };
 
 export interface RevertOptions {
   readonly message: string | undefined;
-  /** Whether the revert writes nothing if it would skip a key, as with `--atomic`. */
-  readonly isAtomic: boolean;
+  /** `overwrite` is atomic too, and also restores the conflicts of the preview. `partial` skips every obstacle. */
+  readonly mode: "atomic" | "overwrite" | "partial";
 }
 
 /** There is one revert at a time. It outlives the view, so that the result of a long run is not lost. */
 export const currentRevert = signal<Revert | null>(null);
+export const revertSubmission = new Submission();
 session.subscribe(() => (currentRevert.value = null));
 
 /** Finds what a revert would do to each key. Writes nothing. */
 export async function planRevert(target: Target): Promise<void> {
-  const store = new HttpRevertStore(target.scope.space);
-  const outcomes = new Map<Bytes, RevertOutcome>();
-  let forbiddenKey: Bytes | null = null;
-  const size = { keys: 0, bytes: 0 };
+  revertSubmission.error.value = null;
   currentRevert.value = { target, step: "planning", keyCount: 0 };
   try {
-    const permissions = api.orThrow(await api.getPermissions());
-    const rights = permissions && rightsOf(permissions, target.scope.space);
-    for await (const page of differencesIn(target.scope, target.revision, "linearizable")) {
-      const changes = page.filter(needsRevert);
-      const states = await store.getAll(changes.map(({ key }) => key));
-      for (const [index, change] of changes.entries()) {
-        const lease = change.before?.lease ?? 0;
-        const hasLease = lease !== 0 && (await store.hasLease(lease));
-        const outcome = expectedOutcome(change, { current: states[index] ?? null, hasLease });
-        outcomes.set(fromUint8Array(change.key), outcome);
-        if (!writes(outcome)) continue;
-        if (rights?.mayWriteKey(change.key) === false) forbiddenKey ??= fromUint8Array(change.key);
-        size.keys++;
-        size.bytes += revertBytesOf(change.key, change.before?.value.length ?? 0);
-      }
-      if (!advance(target, { step: "planning", keyCount: outcomes.size })) return;
-    }
-    advance(target, { step: "planned", outcomes, forbiddenKey, isSplit: !fitsOneRevision(size) });
+    const preview = await previewOf(target);
+    if (preview !== null) advance(target, preview);
   } catch (error) {
-    advance(target, failureOf(error, false));
+    const failure = api.asRequestError(error);
+    if (advance(target, { step: "failed" })) revertSubmission.error.value = failureText(failure, false);
   }
 }
 
-/** Stops a revert that would take several revisions before it writes, if its preview has not said so. */
-const unannouncedSplit = new Error("the revert is too large for this node");
+/** Null if the user has closed the revert meanwhile. */
+async function previewOf(target: Target): Promise<Preview | null> {
+  const { space } = target.scope;
+  const store = new HttpRevertStore(space);
+  const permissions = api.orThrow(await api.getPermissions());
+  const rights = permissions && rightsOf(permissions, space);
+  const readable = permissions && [...partsOf({ start: "", end: null }, readableRanges(permissions, space))];
+  const outcomes = new Map<Bytes, RevertOutcome>();
+  const blocked: Difference[] = [];
+  let forbiddenKey: Bytes | null = null;
+  const size = { keys: 0, bytes: 0 };
+  for await (const changes of changesOf(target, readable)) {
+    for await (const { key, outcome, change } of expectedResults(store, changes)) {
+      outcomes.set(fromUint8Array(key), outcome);
+      if (outcome === "lock") continue;
+      if (outcome === "conflict") blocked.push(change);
+      if ((isWritten(outcome) || outcome === "conflict") && rights?.mayWriteKey(key) === false)
+        forbiddenKey ??= fromUint8Array(key);
+      size.keys++;
+      size.bytes += revertBytesOf(key, change.before?.value.length ?? 0);
+    }
+    if (!fitsOneRevision(size)) blocked.length = 0; // only an atomic revert overwrites, and the values may be large
+    if (!advance(target, { step: "planning", keyCount: outcomes.size })) return null;
+  }
+  const conflicts = new Map<Bytes, { readonly current: KeyState | null; readonly outcome: RevertOutcome }>();
+  const found = new Map(blocked.map(({ key, after }) => [fromUint8Array(key), after]));
+  for await (const { key, outcome } of expectedResults(store, blocked))
+    conflicts.set(fromUint8Array(key), { current: found.get(fromUint8Array(key)) ?? null, outcome });
+  const isTooLarge = !fitsOneRevision(size);
+  return { step: "planned", readable, outcomes, conflicts, forbiddenKey, isTooLarge, mayBeApplied: false };
+}
 
-/**
- * Writes only keys that the preview has announced, and each only if it is still unchanged. An atomic revert also compares
- * the other keys, and returns to the preview if it would have to skip a key.
- */
-export async function runRevert(
-  preview: Revert & { readonly step: "planned" },
-  { message, isAtomic }: RevertOptions,
-): Promise<void> {
-  const { target, outcomes: planned } = preview;
-  const onTooLarge = (): void => {
-    if (!preview.isSplit) throw unannouncedSplit;
-  };
-  const outcomes = new Map(planned);
+async function* changesOf(
+  { scope: { space }, revision }: Target,
+  readable: readonly KeyRange[] | null,
+): AsyncGenerator<readonly Difference[], void, void> {
+  const scopes = readable?.map((range) => ({ space, range })) ?? [{ space, key: null, prefix: "" }];
+  for (const scope of scopes)
+    for await (const page of differencesIn(scope, revision, "linearizable")) yield page.filter(needsRevert);
+}
+
+/** Overwrites no write that the preview has not shown. An atomic revert that such a write blocks returns to a new preview. */
+export function runRevert(preview: Preview & { readonly target: Target }, options: RevertOptions): Promise<void> {
+  const { target } = preview;
+  return revertSubmission.run(`Revert of revision ${target.revision}`, async () => {
+    const store = new HttpRevertStore(target.scope.space, options.message);
+    advance(target, { step: "running", keyCount: 0 });
+    try {
+      return await write(preview, options, store);
+    } catch (error) {
+      return recover(preview, options, { error, store });
+    } finally {
+      if (currentRevert.peek()?.step === "done") releaseHolds();
+      pollNow();
+    }
+  });
+}
+
+/** Resolves to the reason why nothing was written, or to null. */
+async function write(
+  preview: Preview & { readonly target: Target },
+  { mode }: RevertOptions,
+  store: HttpRevertStore,
+): Promise<string | null> {
+  const { target } = preview;
+  const conflicts = mode === "overwrite" ? preview.conflicts : null;
+  const plannedOutcome = (key: Bytes): RevertOutcome | undefined =>
+    conflicts?.get(key)?.outcome ?? preview.outcomes.get(key);
+  const outcomes = new Map(preview.outcomes);
   const revisions = new Set<number>();
   let keyCount = 0;
-  let hasStarted = false;
-  async function* announced(): AsyncGenerator<Difference, void, void> {
-    for await (const page of differencesIn(target.scope, target.revision, "linearizable")) {
-      hasStarted = true;
+  async function* changes(): AsyncGenerator<Difference, void, void> {
+    for await (const page of changesOf(target, preview.readable)) {
       advance(target, { step: "running", keyCount });
-      yield* page.filter(isAtomic ? needsRevert : ({ key }) => writes(planned.get(fromUint8Array(key))));
+      for (const change of page) {
+        const key = fromUint8Array(change.key);
+        const conflict = conflicts?.get(key);
+        if (conflict !== undefined) yield { ...change, after: conflict.current };
+        else if (mode !== "partial" || isWritten(plannedOutcome(key))) yield change;
+      }
     }
   }
-  advance(target, { step: "running", keyCount });
-  addEventListener("beforeunload", askBeforeLeaving);
-  try {
-    const store = new HttpRevertStore(target.scope.space, message);
-    const atomic = isAtomic ? await revertAtomically(store, announced()) : null;
-    if (atomic?.ok === false) {
-      for (const { key, outcome } of atomic.obstacles) outcomes.set(fromUint8Array(key), outcome);
-      advance(target, { ...preview, outcomes, rejection: "Nothing was changed: a key has changed since the preview." });
-      return;
-    }
-    const results = atomic?.results ?? revert(store, announced(), onTooLarge);
-    for await (const { key, outcome, write } of results) {
-      if (write !== undefined) revisions.add(write.revision);
-      outcomes.set(fromUint8Array(key), outcome);
-      keyCount++;
-    }
-    advance(target, { step: "done", outcomes, revisionCount: revisions.size });
-  } catch (error) {
-    const isRejected = error instanceof api.RequestError && error.code === "UPGRADE_NEEDED" && revisions.size === 0;
-    if (isRejected) advance(target, { ...preview, rejection: error.message });
-    else advance(target, error === unannouncedSplit ? { ...preview, isSplit: true } : failureOf(error, hasStarted));
-  } finally {
-    removeEventListener("beforeunload", askBeforeLeaving);
+  const onTooLarge = (): void => {
+    if (!preview.isTooLarge) throw new NotAppliedError("TOO_LARGE", "The revert is too large for one revision");
+  };
+  const atomic = mode === "partial" ? null : await revertAtomically(store, changes());
+  if (atomic?.ok === false) {
+    const next = await previewOf(target);
+    // Only the node knows its own limit.
+    const refused = atomic.obstacles.filter(({ outcome }) => outcome === "too_large");
+    const known = refused.map(({ key, outcome }) => [fromUint8Array(key), outcome] as const);
+    if (next !== null) advance(target, { ...next, outcomes: new Map([...next.outcomes, ...known]) });
+    return `Nothing was changed: ${refused.length > 0 ? "a value is too large" : "a key has changed since the preview"}.`;
   }
-  releaseHolds();
-  pollNow();
+  for await (const result of atomic?.results ?? revert(store, changes(), onTooLarge)) {
+    const key = fromUint8Array(result.key);
+    const planned = plannedOutcome(key);
+    const wasWrittenBefore = preview.mayBeApplied && result.outcome === "unchanged" && isWritten(planned);
+    outcomes.set(key, wasWrittenBefore ? planned : result.outcome);
+    if (result.write !== undefined) revisions.add(result.write.revision);
+    keyCount++;
+  }
+  advance(target, { step: "done", outcomes, revisionCount: revisions.size });
+  return null;
 }
 
-function failureOf(error: unknown, hasStarted: boolean): Step {
-  if (error instanceof NotAppliedError)
-    return { step: "failed", message: error.message, hasStarted: false, isCompacted: false };
-  const { message, code } = api.asRequestError(error);
-  return { step: "failed", message, hasStarted, isCompacted: code === "COMPACTED" };
+/** Returns to the preview if a repetition can succeed. It compares values, so it writes no key twice. */
+function recover(
+  preview: Preview & { readonly target: Target },
+  { mode }: RevertOptions,
+  { error, store }: { readonly error: unknown; readonly store: HttpRevertStore },
+): string {
+  const { target } = preview;
+  if (error instanceof NotAppliedError) {
+    advance(target, { ...preview, isTooLarge: preview.isTooLarge || error.code === "TOO_LARGE" });
+    return `${error.message}. Nothing was changed.`;
+  }
+  const failure = api.asRequestError(error);
+  const mayBeApplied = preview.mayBeApplied || store.mayHaveWritten;
+  advance(target, failure.code === "COMPACTED" ? { step: "failed" } : { ...preview, mayBeApplied });
+  if (!mayBeApplied || failure.code === "COMPACTED") return failureText(failure, mayBeApplied);
+  const state = mode === "partial" ? "Some keys may be reverted already." : "The revert may have been applied.";
+  const reason = failure.failure.isUncertain === true ? failure.failure.message : failure.message;
+  return `${reason}. ${state} Try again: no key will be written twice.`;
 }
 
-/** Whether a key with this outcome is written. */
-export function writes(outcome: RevertOutcome | undefined): boolean {
-  return outcome === "restored" || outcome === "deleted";
-}
-
-/** Whether a key with this outcome prevents an atomic revert. */
-export function isObstacle(outcome: RevertOutcome): boolean {
-  return outcome === "conflict" || outcome === "lease_expired" || outcome === "too_large";
+function failureText({ message, code }: api.RequestError, mayBeApplied: boolean): string {
+  const state = mayBeApplied ? "Some keys may be reverted already." : "Nothing was changed.";
+  return `${message}. ${state}${code === "COMPACTED" ? " This revision can no longer be reverted." : ""}`;
 }
 
 /** Returns false if the user has closed this revert, or opened another. */
@@ -162,8 +217,4 @@ function advance(target: Target, step: Step): boolean {
   if (currentRevert.peek()?.target !== target) return false;
   currentRevert.value = { ...step, target };
   return true;
-}
-
-function askBeforeLeaving(event: Event): void {
-  event.preventDefault();
 }

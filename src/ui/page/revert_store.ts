@@ -12,6 +12,8 @@ const leasesPerPage = 10_000;
 const singleLeasesMax = 20;
 
 export class HttpRevertStore implements RevertStore {
+  /** Whether a write has succeeded, or has an unknown outcome. */
+  mayHaveWritten = false;
   private readonly options: { readonly space: string; readonly timeoutMs: number };
   /** The last request on each connection that the revert may use. */
   private readonly lanes: Promise<unknown>[] = Array.from({ length: api.parallelReadsMax }, () => Promise.resolve());
@@ -50,7 +52,7 @@ export class HttpRevertStore implements RevertStore {
     return states;
   }
 
-  async hasLease(id: number): Promise<boolean> {
+  private async hasLease(id: number): Promise<boolean> {
     const known = this.checkedLeases.get(id) ?? this.allLeases?.has(id);
     if (known !== undefined) return known;
     if (this.checkedLeases.size >= singleLeasesMax) return (this.allLeases = await this.listLeases()).has(id);
@@ -63,9 +65,6 @@ export class HttpRevertStore implements RevertStore {
   }
 
   async endedLeases(ids: readonly number[]): Promise<readonly number[]> {
-    // A lease may have ended since it was checked.
-    this.checkedLeases.clear();
-    this.allLeases = null;
     const ended: number[] = [];
     for (const id of ids) if (!(await this.hasLease(id))) ended.push(id);
     return ended;
@@ -92,7 +91,9 @@ export class HttpRevertStore implements RevertStore {
     return this.queued(async () => {
       const response = await api.call("PUT /v1/kv", input, this.options);
       if (!response.ok && response.code === "PRECONDITION_FAILED") return { ok: false };
-      return { ok: true, revision: this.writeResultOf(response, true).revision };
+      const { revision } = this.writeResultOf(response, true);
+      this.mayHaveWritten = true;
+      return { ok: true, revision };
     });
   }
 
@@ -113,15 +114,26 @@ export class HttpRevertStore implements RevertStore {
               lease: step.lease || undefined,
             },
       );
-      const input = { query: { large: large || undefined, message: this.message }, body: { compare, then } };
-      return this.writeResultOf(await api.call("POST /v1/txn", input, this.options), large);
+      // The route rejects a transaction that only compares.
+      const reads =
+        then.length > 0 ? [] : txn.if.slice(0, 1).map(({ key }) => ({ op: "get", ...jsonField("key", key) }));
+      const body = { compare, then, else: reads };
+      const input = { query: { large: large || undefined, message: this.message }, body };
+      const result = this.writeResultOf(await api.call("POST /v1/txn", input, this.options), large);
+      this.mayHaveWritten ||= result.succeeded;
+      return result;
     });
   }
 
   /** Throws the rejections that a revert handles as `NotAppliedError`. */
   private writeResultOf<T>(response: api.ApiResponse<T>, isLarge: boolean): T {
     if (response.ok) return response.value;
+    this.mayHaveWritten ||= response.isUncertain === true;
     const { code, message } = response;
+    if (code === "LEASE_NOT_FOUND") {
+      this.checkedLeases.clear();
+      this.allLeases = null;
+    }
     // A revert would take this rejection for that of a large request, and would skip keys as too large.
     if (code === "UPGRADE_NEEDED" && this.message !== undefined) throw new api.RequestError(response);
     if (
