@@ -9,6 +9,7 @@
 import { isShortTimeout } from "../call_errors.ts";
 import { abortAt } from "../../lib/deadlines.ts";
 import { proa, ProaError } from "../../lib/errors.ts";
+import { operandWords } from "../../lib/shell_quote.ts";
 import { anySignal } from "../../lib/signals.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
@@ -191,7 +192,10 @@ export class QueueEntry {
     if (recorded === null || recorded === holders) return;
     const problem = `it is in use with a limit of ${recorded} ${recorded === 1 ? "holder" : "holders"}, not ${holders}`;
     throw new NotAppliedError("PRECONDITION_FAILED", `Cannot lock ${name}: ${problem}`, {
-      hint: ["give all users of the lock the same number of holders; to see them: ", proa`locks`],
+      hint: [
+        "give all users of the lock the same number of holders; to see them: ",
+        proa`locks ${operandWords([name])}`,
+      ],
     });
   }
 
