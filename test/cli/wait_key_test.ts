@@ -68,3 +68,8 @@ test("a wait ends at once if a certificate exists but cannot be read, and at its
   expect((await run("wait leader --ca /nowhere/ca.crt --timeout 200ms")).status).toBe(8);
   expect((await run("wait leader --context nowhere --timeout 200ms")).status).toBe(2);
 });
+
+test("wait key rejects the empty prefix, which any key would satisfy", async () => {
+  const { status, stderr } = await inProcess(["wait", "key", "--prefix", ""]);
+  expect([status, stderr]).toEqual([2, expect.stringContaining("--allow-empty-prefix")]);
+});

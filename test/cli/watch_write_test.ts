@@ -281,7 +281,6 @@ test("a burst of puts causes few reloads, and the last one has the last value", 
 test("new files and directories honour the umask, and an existing file keeps its mode", () =>
   withScene(async ({ client, watch, at }) => {
     for (const name of ["new", "old", "folder/new"]) await client.put(`app/${name}`, "secret");
-    fs.mkdirSync(at("out"));
     fs.writeFileSync(at("out/old"), "");
     for (const name of ["out", "out/old"]) fs.chmodSync(at(name), 0o755);
     const umask = process.umask(0o027);
@@ -295,6 +294,6 @@ test("an empty prefix and a prefix without a separator write nothing", () =>
     await client.put("app-admin/password", "secret");
     for (const prefix of ["--prefix=", "--prefix app", "app --prefix", "--prefix 617070 --key-encoding hex"])
       expect((await watch(`${prefix} --write out --count 1`)).status, prefix).toBe(2);
-    expect(fs.existsSync(at("out"))).toBe(false);
+    expect(fs.readdirSync(at("out"))).toEqual([]);
     expect((await watch("--prefix app --allow-unseparated-prefix --write out --count 1")).status).toBe(0);
   }));

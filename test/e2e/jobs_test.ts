@@ -41,7 +41,9 @@ test(
       ["--timeout 1s -E 75", 75],
     ] as const)
       expect([flags, await lock(flags)]).toEqual([flags, { status, stdout: "", stderr: "" }]);
-    expect(await lock("--no-wait -n 2")).toEqual({ status: 0, stdout: "ran\n", stderr: "" });
+    const stderr = expect.stringContaining("in use with a limit of 1 holder, not 2");
+    for (const flags of ["-n 2", "--no-wait -E 0 -n 2"])
+      expect(await lock(flags)).toEqual({ status: 6, stdout: "", stderr });
     expect((await lock("--no-wait -E 0 --timeout 300ms", "127.0.0.1:1")).status).toBe(3);
     using unlimited = start(cluster, ["lock", "sync", "-E", "0"], "true");
     expect((await unlimited.ended).output).toContain("--conflict-exit-code needs --no-wait");

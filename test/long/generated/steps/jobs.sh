@@ -78,6 +78,9 @@ periodic() {
 }
 
 delete_and_undo() {
-  proa kv del --prefix '' >delete.log 2>&1
-  eval "$(sed -n 's/.*undo: //p' delete.log)" >undo.log 2>&1 || fail "the undo exited with $?"
+  local revision
+  revision=$(proa kv del --prefix '' --allow-empty-prefix --json 2>delete.log | jq .revision)
+  [ -z "$revision" ] ||
+    proa kv revert --prefix '' --allow-empty-prefix --rev $((revision - 1)) --until "$revision" >undo.log 2>&1 ||
+    fail "the undo exited with $?"
 }
