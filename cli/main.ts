@@ -10,7 +10,7 @@ import { traitsOf } from "./parser/command.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { rejectReturnsInVariables } from "./parser/carriage_returns.ts";
 import { err, out, stdoutReader, warn, warnings } from "./output/output.ts";
-import { warnOfShadowedNode } from "./client/demo_notice.ts";
+import { preferRealNode } from "./client/endpoints.ts";
 import type { Selection } from "./client/required_cluster.ts";
 import { securityOf } from "./client/security.ts";
 import { exitOnStopSignals, handleByDefault } from "./process/stop_signals.ts";
@@ -101,7 +101,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         stopTimer = enforceTimeout(context, timeoutMs, input.options["detach"] === true);
       }
       if (isInContext && traits.runsLong) context.runtime.shortenDnsCache?.();
-      if (isInContext) await warnOfShadowedNode(context);
+      if (isInContext) await preferRealNode(context);
       try {
         const credentials = await authenticate(context, { ...traits, isNode: command.runsNode === true });
         const authentication = { ...credentials, clusterId: globals.clusterId };
