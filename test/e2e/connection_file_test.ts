@@ -120,6 +120,19 @@ test(
   }),
 );
 
+const noOtherUser = missing(["setpriv"], { root: true });
+
+test.skipIf(noOtherUser !== null)(
+  `an export writes no key to a file that other users can read${leftOut(noOtherUser)}`,
+  withEmbeddedHosts(async (a) => {
+    await a.init();
+    await a.ok("install -m 666 -o 65534 /dev/null shared.json");
+    // Without this capability, root cannot restrict the file of another user.
+    await a.fails("setpriv --bounding-set -fowner proa context export >shared.json", 2, "other users can read");
+    expect(await a.ok("cat shared.json")).toBe("");
+  }),
+);
+
 test(
   "a new cluster and a restored copy keep the current context",
   withEmbeddedHosts(async (a, laptop) => {
