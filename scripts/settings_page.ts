@@ -67,7 +67,7 @@ forgotten flag cannot turn TLS off. The settings that are not repeated either ap
 
 | Case | A restart with \`--existing\` |
 |---|---|
-| The last start had \`--config\` | Reads that file again. If it is missing, the node logs a warning and starts without it. |
+| The last start had \`--config\` | Reads that file again, and fails if it is missing. |
 | The last start had a key from a pipe | Needs it again. |
 | The restart has a new \`--advertise\`, \`--servers\` or \`--join\` | Resets the bind addresses and the transport. |
 ${settingNames.map(nodeRow).join("\n")}

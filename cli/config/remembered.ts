@@ -69,6 +69,14 @@ export async function combineStarts(given: Sources, data: string, last: StartRec
   };
 }
 
+/** Throws USAGE. Without a setting of that file, such as `no_auto_compaction`, the node could discard data. */
+export function rejectMissingConfig({ missingConfig }: Pick<Start, "missingConfig">): void {
+  if (missingConfig === null) return;
+  throw new ProaError("USAGE", `Cannot read ${missingConfig}: there is no such file`, {
+    hint: `the node was last started with this file: restore it, or ${forgetAdvice}`,
+  });
+}
+
 /** In order of precedence: the given flags and variables, a new file, the remembered flags, and the remembered file. */
 async function inheritingStart(named: Sources, data: string, last: StartRecord): Promise<Start> {
   const hasNewFile = named.file !== null && storedPath(named.file.path, data) !== last.config;

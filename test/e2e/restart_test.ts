@@ -28,11 +28,7 @@ test(
     await a.logs(" configuration not reloaded");
     await a.kill();
 
-    // A script may delete its temporary file after the first start.
-    await a.start("proa node start --existing --data other/moved");
-    expect(a.log).toContain(`starting without the configuration file of the last start file=${a.home}/node.toml`);
-    expect(a.log).toContain(`using settings of the last start settings="--no-ui --etcd-port ${port}"`);
-    await a.kill();
+    await a.fails("proa node start --existing --data other/moved", 2, "node.toml: there is no such file");
     await a.ok("echo nonsense > node.toml");
     await a.fails("proa node start --existing --data other/moved", 2, "the node was last started with this file");
 

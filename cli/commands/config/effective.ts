@@ -41,7 +41,8 @@ async function settingsIn(data: string, given: Sources): Promise<Settings> {
   }
   const { sources, dropped, missingConfig, lacksRecord } = await combineStarts(given, data, lastStartOf(data, given));
   if (dropped !== "") warn(`a start would drop these settings of the last start: ${dropped}`);
-  if (missingConfig !== null) warn(`the configuration file of the last start is missing: ${missingConfig}`);
+  if (missingConfig !== null)
+    warn(`a start would fail: the configuration file of the last start is missing: ${missingConfig}`);
   if (lacksRecord) warn("the last start has recorded only its security settings");
 
   const settings = await withRecordedSecurity(sources, data);

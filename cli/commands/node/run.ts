@@ -206,15 +206,10 @@ function logRemembered(
   minLevel: LogLevel,
   logger: Logger,
 ): void {
-  const { inherited, dropped, missingConfig } = configuration;
+  const { inherited, dropped } = configuration;
   // A remembered setting may open a port, so no log level hides it.
   const atLeast = (level: LogLevel): LogLevel => (priority[minLevel] < priority[level] ? minLevel : level);
   if (inherited !== "") logger.log(atLeast("info"), "using settings of the last start", { settings: inherited });
-  if (missingConfig !== null)
-    logger.log(atLeast("warn"), "starting without the configuration file of the last start", {
-      file: missingConfig,
-      hint: "restore the file and restart the node, or name another file with --config",
-    });
   if (dropped === "") return;
   const message = "dropping settings of the last start";
   if (resetSettings === true) return logger.log(atLeast("info"), message, { settings: dropped });

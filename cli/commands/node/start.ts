@@ -1,6 +1,6 @@
 /** Resolves the settings of `proa node start`, and then loads the server. */
 import { resolveNode, sourcedSettings, type Sources, valuesOf } from "../../config/resolve.ts";
-import { combineStarts, lastStartOf } from "../../config/remembered.ts";
+import { combineStarts, lastStartOf, rejectMissingConfig } from "../../config/remembered.ts";
 import { needsSmallMemory, startDirectoryOf } from "../../config/start_settings.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../../src/server/node_settings.ts";
@@ -47,6 +47,7 @@ async function startNodeIn(
   // `proa etcd` takes only the flags that it is given, as etcd does.
   const last = data === null || options.etcd !== undefined ? null : lastStartOf(data, given);
   const { sources, ...memo } = await combineStarts(given, data ?? "", last);
+  rejectMissingConfig(memo);
   const atStart = valuesOf(sourcedSettings(sources));
   const values = resolveNode({
     ...sources,
@@ -68,8 +69,7 @@ async function startNodeIn(
   const { runNode } = await import("./run.ts");
   const read = async (): Promise<typeof atStart> => {
     const now = await combineStarts({ ...given, file: await configFile(options, context) }, data ?? "", last);
-    if (now.missingConfig !== null)
-      throw new ProaError("USAGE", `Cannot read ${now.missingConfig}: there is no such file`);
+    rejectMissingConfig(now);
     return valuesOf(sourcedSettings(now.sources));
   };
   return runNode(
