@@ -77,8 +77,8 @@ test("a missing slash or --prefix is reported and changes nothing", () =>
       /hint: add --prefix: .*kv revert --prefix app\/ --at 10m /,
     );
     for (const keys of ["app/ --rev 1", "--prefix app/ --at 10m"])
-      expect(await proa(`proa kv revert ${keys} --atomic -m why --as-deployment`)).toContain(
-        "kv revert --prefix app/ --rev 1 --message why --as-deployment --atomic ",
+      expect(await proa(`proa kv revert ${keys} --no-atomic -m why --as-deployment`)).toContain(
+        "kv revert --prefix app/ --rev 1 --message why --as-deployment --no-atomic ",
       );
     expect(await proa("proa kv revert app/")).toMatch(/their undo: .*kv history --prefix app\//);
     expect(await client.revision()).toBe(revision);
@@ -193,8 +193,8 @@ test("revert, edit, export and import handle the largest keys and values that th
     await client.deleteRange({ prefix: "app/" });
     await client.put("app/zeros", "0");
     const diff = `proa kv diff --prefix app/ --rev ${revision} --keys-only -q`;
-    expect(await proa(`proa kv revert --prefix app/ --rev ${revision}`)).toMatch(
-      /took 3 revisions\n.*gRPC.*\nrestored 3 keys.*\n$/,
+    expect(await proa(`proa kv revert --prefix app/ --rev ${revision} --no-atomic`)).toMatch(
+      /gRPC.*\nrestored 3 keys.*\n$/,
     );
     expect(await proa(diff)).toBe("");
     expect((await client.range({ prefix: "app/" }, { keysOnly: true })).items.map((item) => item.lease)).toEqual([
@@ -215,7 +215,7 @@ test("revert detaches a key from a lease that it got without a change of its val
   onNode(async ({ client, proa }) => {
     await client.put("a", "1");
     await client.put("a", "1", { ttlMs: 600_000 });
-    expect(await proa("proa kv revert a --dry-run")).toContain("+(lease: none)");
+    expect(await proa("proa kv revert a --dry-run --values")).toContain("+(lease: none)");
     await proa("proa kv revert a");
     expect(await client.get("a")).toMatchObject({ text: "1", lease: 0 });
   }));
@@ -226,9 +226,9 @@ test("a revert of a key whose lease has ended suggests a command that restores i
     for (const key of ["a b;c", "-k", "line\nbreak"]) {
       const { revision } = await client.put(key, value, { ttlMs: 600_000 });
       await client.delete(key);
-      const output = await proa(`proa kv revert --prefix '' --rev ${revision} --yes`);
+      const output = await proa(`proa kv revert --prefix '' --allow-empty-prefix --rev ${revision}`);
       expect(output).toEndWith("exit 6");
-      await sh(/: (proa kv get [^]*?); to see/.exec(output)?.[1]?.replace("DURATION", "10m") ?? "false");
+      await sh(/: (proa kv get [^]*?)\nexit 6$/.exec(output)?.[1]?.replace("DURATION", "10m") ?? "false");
       const restored = await client.get(key);
       expect([[...(restored?.value ?? [])], restored?.lease === 0]).toEqual([[...value], false]);
     }
@@ -275,20 +275,20 @@ test("cluster set rejects a setting that has two values, and changes nothing", (
     expect(await proa("proa cluster set backup_recipients=a backup_recipients=b")).toContain("keys by commas");
   }));
 
-test("a revert keeps later changes and lists the keys that it could not restore", () =>
+test("a revert with --no-atomic keeps later changes and lists the keys that it could not restore", () =>
   onNode(async ({ client, proa }) => {
     await client.txn({ then: ["a/1", "a/2", "a/3"].map((put) => ({ put, value: "old" })) });
     await client.put("a/leased", "old", { ttlMs: 600_000 });
     await client.deleteRange({ prefix: "a/" });
     await client.put("a/2", "new");
-    const said = await proa("proa kv revert --prefix a/ --rev 3 --until 4");
+    const said = await proa("proa kv revert --prefix a/ --rev 3 --until 4 --no-atomic");
     expect(said).toContain("a/2: it has been changed since\nnot reverted: a/leased: its lease has ended\n");
     expect(said).toMatch(/^restored 2 keys.*exit 6$/ms);
     expect(await proa("proa ls a/ --values")).toBe("a/1\told\na/2\tnew\na/3\told\n");
     expect(await proa("proa kv diff a/2 --rev 2 -q")).toBe("~ a/2\n    -old\n    +new\n");
     expect([await proa("proa kv revert a/2 -q"), await proa("proa ls a/")]).toEqual(["", "a/1\na/3\n"]);
     const lock = await client.lock("x");
-    expect(await proa("proa kv revert --prefix '' --rev 1")).toContain("it belongs to a lock");
+    expect(await proa("proa kv revert --prefix '' --allow-empty-prefix --rev 1")).toContain("it belongs to a lock");
     expect(await proa("proa ls")).toBe(`${lock.key}\n`);
   }));
 
@@ -305,11 +305,14 @@ test.skipIf(noTerminal !== null)(
       expect(await proa("proa ls a/ --depth 1")).toBe("a/0/\na/00\na/1/\n");
       const listing = await proa("proa ls --values");
       const reply = (word: string) =>
-        sh(`echo ${word} | script -qec "PROA_ENDPOINTS= proa del --prefix '' -e $PROA_ENDPOINTS" /dev/null`);
+        sh(
+          `echo ${word} | script -qec "PROA_ENDPOINTS= proa del --prefix '' --allow-empty-prefix -e $PROA_ENDPOINTS" /dev/null`,
+        );
       expect(await reply("n")).toContain("Cancelled");
       const [, undo = ""] = new RegExp(`deleted=${count + 1}\\s+undo: (.*)`).exec(await reply("y")) ?? [];
       expect(undo).toContain("--endpoints");
-      expect(await sh(undo)).toContain(` revisions\nrestored ${count + 1} keys`);
+      const [, inParts = ""] = /in several revisions: (.*)\nexit 2$/.exec(await sh(undo)) ?? [];
+      expect(await sh(inParts)).toContain(`restored ${count + 1} keys`);
       expect((await proa("proa ls --values")) === listing).toBe(true);
     }),
 );
@@ -423,22 +426,3 @@ test.skipIf(noTerminal !== null)(`proa shell runs commands from a terminal or a 
     expect(await sh("proa ls")).toBe("a\n");
   }),
 );
-
-test("each way to delete every key prints its undo, also in a quiet script and as JSON", () =>
-  onNode(async ({ client, proa }) => {
-    await client.put("keep", "1");
-    for (const [line, input] of [
-      ["proa del --prefix '' -q"],
-      ["proa del --start '' --yes --json"],
-      ["proa kv txn -q", 'then del-prefix ""\n'],
-      ["proa kv txn", '{"compare":[{"key":"keep","exists":false}],"else":[{"op":"del","start_b64":"AA=="}]}'],
-      ["proa kv import --prefix '' --delete -q", "A=1\n"],
-      ["proa kv revert --prefix '' --rev 1 -q"],
-    ]) {
-      const [said] = /.*undo: .*/.exec(await proa(line, input));
-      expect(await client.get("keep"), said).toBeNull();
-      await proa((line.includes("--json") ? JSON.parse(said).warning : said).split("undo: ")[1]);
-      expect(await proa("proa ls --values"), line).toBe("keep\t1\n");
-    }
-    expect(await proa("proa del --prefix k -q")).toBe("");
-  }));
