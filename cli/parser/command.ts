@@ -136,7 +136,6 @@ export interface OptionSpec<T = unknown> {
   readonly words: readonly string[];
   /** Set if `read` uses all values of a repeated option. Otherwise the parser rejects different values. */
   readonly accumulates?: true;
-  readonly onRepeat?: "reject";
   /** Receives one text per occurrence of the option; an empty text for an omitted value. */
   read(texts: readonly string[]): T;
 }
@@ -239,10 +238,6 @@ export function repeatable<T>(
 ): OptionSpec<readonly T[]> {
   const spec = option(placeholder, parse, description, detail);
   return { ...spec, accumulates: true, read: (texts) => texts.map((text) => parse(text)) };
-}
-
-export function overridable<T>(spec: OptionSpec<T>): OptionSpec<T> {
-  return spec;
 }
 
 /** An option with a value, whose default is written as the user would write it. */

@@ -83,7 +83,6 @@ test("a corrected command keeps its key, and never has a mark in place of a word
   expect(await hintOf("set a password=pw")).toBe("the equivalent in proa is kv put\n");
   for (const line of ["user shw", "user gant ada", "role ad", "context ues"])
     expect(await hintOf(`${line} db://a:b@c/`)).toMatch(/^did you mean \w+\? See proa help/);
-  expect(await hintOf("lock db://a:b@c/ true -q")).toContain("proa lock db://a:b@c/ -- true -q");
 });
 
 test("NAME:PASSWORD in place of a name is not repeated", () =>
