@@ -72,8 +72,8 @@ function testScene(title: string, body: (scene: Scene) => Promise<void>): void {
           });
         const sync = async (): Promise<string> => {
           const { status, stderr } = await proa("kv watch --prefix app/ --write out --count 1");
-          expect([status, stderr]).toEqual([0, expect.any(String)]);
-          return stderr;
+          expect(status, stderr).toBe(stderr.includes("skipped the key") ? 6 : 0);
+          return stderr.replace(/^proa: error: .*/ms, "");
         };
         const tree = (): Record<string, string> => {
           const names = fs.readdirSync(join(cwd, "out"), { recursive: true, encoding: "utf8" });

@@ -120,7 +120,7 @@ test("a key that cannot be a file is skipped, and no key leaves the directory", 
     await putAll(client, Object.fromEntries(["a", longest, ...skipped].map((name) => [name, "v"])));
     await client.put(Buffer.from("app/\xff", "latin1"), "v");
     const { status, stderr } = await watch(once);
-    expect([status, stderr.match(/^proa: warning: skipped the key app\//gm)?.length]).toEqual([0, skipped.length + 1]);
+    expect([status, stderr.match(/^proa: warning: skipped the key app\//gm)?.length]).toEqual([6, skipped.length + 1]);
     expect(tree()).toMatchObject({ a: "v", [longest]: "v" });
     expect(fs.readdirSync(at("")).sort()).toEqual(["out", "outside"]);
     expect([fs.readdirSync(at("outside")), fs.readFileSync(at("outside/secret"), "utf8")]).toEqual([["secret"], "1"]);
@@ -166,7 +166,7 @@ test("a watch and a wait end at once if their user may not read the keys", () =>
       const statusOf = async (line: string) => (await proa(line.split(" "), { cwd, env })).status;
       expect([await statusOf("wait key other --gone"), await statusOf("wait key app/a --gone")]).toEqual([8, 0]);
       expect(await statusOf(`kv watch ${once.replace("app/", "other/")}`)).toBe(8);
-      expect(await statusOf(`kv watch ${once}`)).toBe(0);
+      expect(await statusOf(`kv watch ${once} --allow-empty`)).toBe(0);
     }),
   ));
 
@@ -296,4 +296,13 @@ test("an empty prefix and a prefix without a separator write nothing", () =>
       expect((await watch(`${prefix} --write out --count 1`)).status, prefix).toBe(2);
     expect(fs.readdirSync(at("out"))).toEqual([]);
     expect((await watch("--prefix app --allow-unseparated-prefix --write out --count 1")).status).toBe(0);
+  }));
+
+test("a single batch fails if the prefix has no keys, unless it removes their files", () =>
+  withScene(async ({ client, watch, tree }) => {
+    expect([(await watch(once)).status, (await watch(`${once} --allow-empty`)).status]).toEqual([5, 0]);
+    await putAll(client, { a: "1", "folder/": "" });
+    expect((await watch(once)).status).toBe(0);
+    await client.deleteRange({ prefix: "app/" });
+    expect([(await watch(once)).status, tree()]).toEqual([0, {}]);
   }));

@@ -75,7 +75,8 @@ export async function watch(typed: RequestOf<"kv watch">, context: Context): Pro
     if (path === undefined)
       return await follow(client, { request, selection, from, signal, cursor, pin, handler }, context);
     const { keepFilesCurrent } = await import("./watch_write.ts");
-    await keepFilesCurrent(client, { path, selection, count: request.count ?? Infinity, handler, signal }, context);
+    const { count = Infinity, allowEmpty } = request;
+    await keepFilesCurrent(client, { path, selection, count, allowEmpty, handler, signal }, context);
   } catch (error) {
     if (request.cursor !== undefined && isOtherHistory(error))
       throw error.with({ hint: `delete the cursor ${quoteWord(request.cursor)}, and start again with --initial` });

@@ -38,6 +38,7 @@ export const watchCommand = command({
     exec: option("command", text, "run this for each event instead of printing it; with --write, after files change"),
     retries: optionOr("number", integer(0), "0", "with --exec: how often to retry a failed command"),
     retryPause: option("duration", duration, "with --retries: how long to wait before each try", { defaultText: "1s" }),
+    allowEmpty: flag("with --write and --count 1: succeed even if the prefix has no keys"),
     allowEmptyPrefix,
     allowUnseparatedPrefix,
     keyEncoding,

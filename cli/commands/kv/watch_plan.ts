@@ -23,6 +23,8 @@ export interface Plan {
   readonly directories: Set<string>;
   /** The keys to write, by the paths of their files. */
   readonly writes: Map<string, KeyValue>;
+  /** The keys that get no file, except for the empty markers of folders. */
+  readonly skipped: KeyValue[];
 }
 
 interface Directory {
@@ -46,6 +48,7 @@ export function emptyPlan(): Plan {
     respelled: new Set(),
     directories: new Set(),
     writes: new Map(),
+    skipped: [],
   };
 }
 
@@ -68,7 +71,9 @@ export function planDirectory(directory: Directory, items: readonly KeyValue[]):
   for (const { item, name } of named) {
     const obstacle =
       name === null ? "it is not UTF-8" : (whyNotAFile(root, name) ?? losers.get(name) ?? planner.add(name, item));
-    if (obstacle !== null) warn(`skipped the key ${escapeBytes(item.key)}: ${escapeControls(obstacle)}`);
+    if (obstacle === null) continue;
+    warn(`skipped the key ${escapeBytes(item.key)}: ${escapeControls(obstacle)}`);
+    if (item.value.length > 0 || item.key.at(-1) !== 0x2f) planner.plan.skipped.push(item);
   }
   return planner.plan;
 }

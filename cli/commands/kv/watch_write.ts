@@ -4,6 +4,7 @@
  */
 import { statesOfOwnCluster } from "../../client/own_cluster.ts";
 import type { Context } from "../../context.ts";
+import { escapeBytes } from "../../output/escape.ts";
 import { warn } from "../../output/output.ts";
 import { burstGapMs, ChangePacer } from "../../process/change_pacer.ts";
 import type { EventHandler } from "./watch_exec.ts";
@@ -11,6 +12,7 @@ import { WrittenFiles } from "./watch_files.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { HistoryPin } from "../../../src/client/history_pin.ts";
 import type { MirroredState } from "../../../src/client/watch/mirror.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
 
@@ -20,6 +22,8 @@ interface WriteRequest {
   readonly selection: { readonly key: Uint8Array } | { readonly start?: Uint8Array };
   /** How many states to write. The first one counts even if the files already hold it. */
   readonly count: number;
+  /** Whether a single batch may find no key. */
+  readonly allowEmpty: boolean;
   readonly handler: EventHandler | null;
   readonly signal: AbortSignal;
 }
@@ -31,10 +35,11 @@ interface State extends MirroredState {
 export async function keepFilesCurrent(client: Client, request: WriteRequest, context: Context): Promise<void> {
   const { path, selection, handler, signal } = request;
   const prefix = "key" in selection ? null : (selection.start ?? null);
+  const space = context.globals.space ?? "default";
   const files = new WrittenFiles({
     path,
     prefix,
-    space: context.globals.space ?? "default",
+    space,
     reloads: handler !== null,
     isRepeated: request.count > 1 || handler?.mayRetry === true,
   });
@@ -47,12 +52,23 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
   // Without a command there is no reload to save, so every state is written at once.
   const pacer = new ChangePacer(systemClock, { delayMs: 0, gapMs: handler === null ? 0 : burstGapMs });
   const keys = await follow(statesOfOwnCluster(open, context, signal), pacer);
+  const isEmpty = keys.newest.items.length === 0 && !files.hasFiles && !files.needsReload;
+  if (prefix !== null && request.count === 1 && isEmpty && !request.allowEmpty)
+    throw new ProaError(
+      "NOT_FOUND",
+      `Cannot write ${path}: there are no keys under ${escapeBytes(prefix)} in the space ${space}`,
+      {
+        hint: "check the prefix and the space; if the directory may be empty, add --allow-empty",
+      },
+    );
   let batches = 0;
+  let skippedKeys = 0;
   let applied: State | undefined;
   const writeNewest = (): number => {
     keys.failed.throwIfAborted();
     const { revision, items, lineage } = keys.newest;
-    const { written, removed } = files.update(items, lineage, [...pin.aliases]);
+    const { written, removed, skipped } = files.update(items, lineage, [...pin.aliases]);
+    skippedKeys = skipped;
     if ("key" in selection && items.length === 0)
       warn(`the key does not exist at revision ${revision}, so ${path} is unchanged`);
     else if (keys.newest !== applied && (written + removed > 0 || batches === 0)) {
@@ -71,10 +87,14 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
       await handler.reload(revision, writeNewest);
       files.onReloaded();
     }
-    if (batches >= request.count) return;
+    if (batches >= request.count) break;
     do await pacer.due(keys.failed);
     while (keys.newest === applied); // a retry has written this change
   }
+  if (skippedKeys === 0) return;
+  throw new ProaError("PRECONDITION_FAILED", `The directory ${path} lacks the files of ${skippedKeys} of its keys`, {
+    hint: "all other files are written; rename or delete the skipped keys",
+  });
 }
 
 interface FollowedKeys {
