@@ -292,11 +292,17 @@ async function marksHotfixes(page: Page, client: Client): Promise<void> {
   await client.put("web/db/pool", "5");
   await row(page, "web/db/pool").getByText("hotfix").waitFor();
   await expectPresentable(page, "keys-hotfixes");
+  await client.put("web/cache/size", "1");
+  await visit(page, "?view=keys&prefix=web/cache/");
+  await row(page, "web/cache/size").getByText("hotfix").waitFor();
+  await page.goBack();
+  await row(page, "web/workers").getByText("hotfix").waitFor();
   await headingsKeepTheirWords(page);
 
   await client.apply(
     "web/",
     new Map([
+      ["cache/size", "1"],
       ["db/pool", "5"],
       ["workers", "16"],
     ]),

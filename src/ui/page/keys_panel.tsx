@@ -3,7 +3,7 @@ import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { utf8Text } from "../../lib/key_text.ts";
-import { type Bytes, bytesOfText, displayText, toUint8Array } from "./bytes.ts";
+import { type Bytes, bytesOfText, displayText, foldersOf, toUint8Array } from "./bytes.ts";
 import { type Draft, drafts } from "./drafts.ts";
 import { FolderPanel, ShowValuesButton } from "./folder_panel.tsx";
 import { Deployments } from "./hotfixes.ts";
@@ -64,9 +64,10 @@ export function KeysPanel(): JSX.Element {
   const summary = `${tallyText(keys.total.value)} ${isLimited ? "that you may read" : `at revision ${integer(revision)}`}`;
   const error = keys.listError.value;
   const readable = keys.permissions.value && readableRanges(keys.permissions.value, space.value);
+  const topFolder = foldersOf(prefix)[0] ?? ""; // a hotfix may have created a subfolder that no deployment has written
   const deployments = useMemo(
-    () => new Deployments(space.value, prefixFolder.value, readable),
-    [space.value, prefixFolder.value, JSON.stringify(readable)],
+    () => new Deployments(space.value, topFolder, readable),
+    [space.value, topFolder, JSON.stringify(readable)],
   );
   return (
     <section id="keys" class="panel" aria-label="Keys">

@@ -69,7 +69,9 @@ export function CancelButton(props: { readonly submission: Submission; readonly 
 export function SubmissionError({ submission }: { readonly submission: Submission }): JSX.Element {
   useLayoutEffect(() => {
     submission.noticeCount++;
-    return () => void submission.noticeCount--;
+    return () => {
+      submission.noticeCount--;
+    };
   }, [submission]);
   return <ErrorNotice text={submission.error.value} />;
 }
