@@ -41,10 +41,11 @@ async function withNode(
   removedSpaces: readonly { readonly name: string }[] = [],
 ): Promise<void> {
   const server = createServer((request, response) => {
-    if (request.url?.startsWith("/v1/spaces/") === true)
+    const isOfDefault = request.url?.startsWith("/v1/spaces/default/") === true;
+    if (!isOfDefault && request.url?.startsWith("/v1/spaces/") === true)
       return void response.writeHead(404, nodeHeaders).end('{"error":{"code":"NO_SPACE","message":"no such space"}}');
     response.writeHead(200, nodeHeaders);
-    if (request.url?.startsWith("/v1/spaces") === true)
+    if (!isOfDefault && request.url?.startsWith("/v1/spaces") === true)
       return void response.end(JSON.stringify({ spaces: removedSpaces }));
     response.write(bytes, () => {
       if (end === "end") response.end();
@@ -201,12 +202,12 @@ test("save does not take an S3 address for a path", () =>
     }
   }));
 
-test("restore warns of flags that name a cluster, but not of variables", () =>
+test("restore rejects flags that name a cluster, but not of variables", () =>
   inTempDirectory(async (HOME) => {
     const options = { cwd: HOME, env: { HOME, PROA_ENDPOINTS: "127.0.0.1:1" } };
     await proa(["context", "add", "prod"], options);
     for (const flags of [[], ["--endpoints", "127.0.0.1:2"], ["--context", "prod"]]) {
       const { stderr } = await proa(["backup", "restore", "missing", "--data", "data", ...flags], options);
-      expect(stderr.match(/--\w+(?= is ignored)/g) ?? []).toEqual(flags.slice(0, 1));
+      expect(stderr.match(/--\w+(?=: the command connects to no cluster)/g) ?? []).toEqual(flags.slice(0, 1));
     }
   }));

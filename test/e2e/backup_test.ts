@@ -44,7 +44,8 @@ test("save reports a space that is down, saves the other spaces and keeps the pr
     }
     const scheduled = "target/proa-20260101T000000.000Z-7ad33fdd.partial.snapshot";
     cpSync(join(cluster.directory, "file"), join(cluster.directory, scheduled));
-    expect(await cluster.exits(0, "backup restore target --data new")).toMatch(
+    expect(await cluster.exits(2, "backup restore target --data new")).toContain(`name the file: ${scheduled}`);
+    expect(await cluster.exits(0, `backup restore ${scheduled} --data new`)).toMatch(
       new RegExp(`the space far is not in \\S*${scheduled} `),
     );
 

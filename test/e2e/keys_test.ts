@@ -203,7 +203,7 @@ test("revert, edit, export and import handle the largest keys and values that th
       lease,
     ]);
     await client.deleteRange({ prefix: "app/" });
-    expect([await proa("proa kv import dump.jsonl -q"), await proa(diff)]).toEqual(["", ""]);
+    expect([await proa("proa kv import dump.jsonl --without-leases -q"), await proa(diff)]).toEqual(["", ""]);
     expect(await proa("EDITOR='truncate -s 2000000' proa kv edit app/zeros")).toMatch(/^ok/);
     expect(await proa("EDITOR='truncate -s 2000000' proa kv edit app/empty")).toMatch(/shorten it to 1 MiB.*\nexit 2$/);
     const conflict = await proa("EDITOR='proa put app/zeros 0 -q; truncate -s 1500000' proa kv edit app/zeros");
@@ -384,7 +384,7 @@ test("proa run rejects a key that would select code, or whose value a variable c
       expect(await sh(`proa run --prefix ${at}/ -- true`)).toMatch(/Cannot pass .* as a variable.*exit 2$/s);
     }
     await client.put("0/directory/", "");
-    expect(await sh("proa run --prefix 0 --env-prefix OWN_ -- env | grep ^OWN_")).toBe("OWN_PATH=/bin\n");
+    expect(await sh("proa run --prefix 0/ --env-prefix OWN_ -- env | grep ^OWN_")).toBe("OWN_PATH=/bin\n");
   }));
 
 test.skipIf(noTerminal !== null)(`proa run lets the program use the terminal${leftOut(noTerminal)}`, () =>
@@ -400,7 +400,7 @@ const noPs = missing(["ps"]);
 test.skipIf(noPs !== null)(`suspending proa run --restart suspends the program${leftOut(noPs)}`, () =>
   onNode(async ({ env, sh }) => {
     const program = ["sh", "-c", "echo $$; exec sleep 60"];
-    const child = spawn(binary, ["run", "--prefix", "app/", "--restart", "--", ...program], { env });
+    const child = spawn(binary, ["run", "--prefix", "app/", "--allow-empty", "--restart", "--", ...program], { env });
     const ended = once(child, "close");
     try {
       const pids = `${String(child.pid)},${(await firstOutput(child.stdout)).trim()}`;

@@ -36,7 +36,6 @@ test("a value is checked by the type and the bounds of its row", () => {
     [{ history_age: "1M" }, "the unit M is ambiguous"],
     [{ history_age: "3651d" }, '"3651d" is not a duration of up to 3650d, or none'],
     [{ backup_interval: "none" }, '"none" is not a duration of at least 1s'],
-    [{ history_bytes: "512Mb" }, '"512Mb" is not a size from 1KiB to 1TiB'],
     [{ backup_keep: "1.5" }, '"1.5" is not an integer from 1 to 100000'],
     [{ backup_to: 7 }, "it is not a text"],
     [{ toString: 1 }, "there is no setting"],

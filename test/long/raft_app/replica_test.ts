@@ -133,18 +133,18 @@ test("misspelled options of a request are rejected, and other fields are ignored
     expect(await replica.propose("a", shared)).toMatchObject({ status: "applied" });
   }));
 
-test("a replica checks the parameters of its routes, and ignores unknown ones", () =>
+test("a replica checks the parameters of its routes", () =>
   withReplicas(1, async (start) => {
     const { service } = await start(1);
     const get = async (path: string): Promise<unknown> => {
       const response = await fetch(`http://${service}${path}`);
       return response.ok ? response.status : (await response.json()).error.message;
     };
-    for (const path of ["/livez?a=1", "/v1/status?a=1", "/metrics?a=1", "/v1/hash?index=0&index=x&a=1"])
-      expect(await get(path)).toBe(200);
-    for (const path of ["/v1/hash", "/v1/hash?index=x"])
-      expect(await get(path)).toBe("The parameter index must be an integer");
-    expect(await get("/v1/snapshot?consistency=lease")).toBe("The parameter consistency must be linearizable or stale");
+    for (const path of ["/livez?a=1", "/v1/hash?index=0"]) expect(await get(path)).toBe(200);
+    expect(await get("/v1/status?a=1")).toEndWith('unknown query parameter "a"');
+    expect(await get("/v1/hash")).toBe("The parameter index must be an integer");
+    expect(await get("/v1/hash?index=x")).toEndWith('index is "x", not an integer');
+    expect(await get("/v1/snapshot?consistency=lease")).toEndWith('is "lease", not linearizable or stale');
     for (const path of ["/v1/kv", "/v1/leader/transfer"])
       expect(await get(path)).toBe("This node is a proa/raft replica, not a key-value store");
   }));
