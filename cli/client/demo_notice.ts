@@ -1,1 +1,0 @@
-export { preferRealNode as warnOfShadowedNode } from "./endpoints.ts";
