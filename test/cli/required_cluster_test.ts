@@ -117,7 +117,9 @@ test("--cluster-id does not change the connection of a job, and chooses no conte
         for (const line of ["lock l", "run --prefix app/"])
           expect(await run(line)).toMatchObject({ status: 9, stdout: "" });
         expect(await run(`lock l -e ${own.endpoint}`)).toMatchObject({ status: 0, stdout: "none\n" });
-        expect(await run("run --prefix app/ --context own", { PROA_ENDPOINTS: other.endpoint })).toMatchObject({
+        expect(
+          await run("run --prefix app/ --allow-empty --context own", { PROA_ENDPOINTS: other.endpoint }),
+        ).toMatchObject({
           status: 0,
           stdout: `PROA_ENDPOINTS=${other.endpoint}\n`,
         });

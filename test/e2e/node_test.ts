@@ -173,7 +173,7 @@ test.skipIf(process.platform !== "linux")(
     const renewal = start(`lease keepalive ${id} -e ${host.service}`);
     const single = start(`lease keepalive ${id} --once -e ${host.service}`);
     // Each prints a note before it starts its program.
-    const jobs = ["lock a --verbose", "run --prefix empty/"].map(
+    const jobs = ["lock a --verbose", "run --register r --verbose"].map(
       (line) => start(`${line} -e ${host.service} -- sh -c 'exit 42'`).ended,
     );
     expect(await Promise.all(jobs)).toEqual([42, 42]);
