@@ -110,7 +110,10 @@ export async function openClientPorts(
       directory: data,
       election_timeout_ms: settings.limits.electionTimeoutMs,
       heartbeat_ms: settings.limits.heartbeatMs,
-      needs_certificate: secure !== null && secure.service.needsCertificate && !secure.service.acceptsPlain,
+      get needs_certificate() {
+        if (secure === null || secure.service.acceptsPlain) return false;
+        return secure.service.needsCertificate || (requiresCredentials(settings, bound) && !node.rules(0).enabled);
+      },
       takes_faults: faultInjection !== null,
     },
   });

@@ -95,6 +95,7 @@ test(
     const [root, anonymous] = ["--cert tls/root.crt", "--ca tls/ca.crt"].map((flag) => `-e ${a.service} ${flag}`);
     const ca = join(a.home, "tls/ca.crt");
     await a.ok(`proa put a 1 ${root}`);
+    expect((await a.run(`proa doctor ${root}`)).stdout).not.toContain("anyone who can reach");
     for (const command of ["put a 2", "get a", "backup save b", "user add root --no-password"])
       await a.fails(`proa ${command} ${anonymous}`, 8, "a client certificate is required");
     expect(await rejection(a.connect({ tls: { ca } }).put("a", "2"))).toMatchObject({ code: "UNAUTHORIZED" });

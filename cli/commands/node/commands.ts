@@ -26,7 +26,7 @@ const start = command({
   asksPassword: ({ join, token, tokenFile }) => join !== undefined && (token ?? tokenFile) === undefined,
   summary: "Run a node, in the foreground or in the background",
   description:
-    "Without flags, runs one durable node on loopback. --init creates a cluster with TLS and users, which other hosts join with --join and --token. " +
+    "Without flags, runs one durable node on loopback. Any other address requires TLS or --insecure. --init creates a cluster with TLS and users, which other hosts join with --join and --token. " +
     "The node logs to stderr, shuts down gracefully on SIGTERM and SIGINT, and reloads on SIGHUP. " +
     "A setting can also come from a variable, such as PROA_LOG_LEVEL, or from the --config file; a flag overrides a variable, and a variable the file.",
   options: {
@@ -86,7 +86,7 @@ const start = command({
     { command: "proa node start", description: "one node on 127.0.0.1:5001" },
     { command: "proa node start --detach --json", description: "in a script; prints the pid and the log file" },
     {
-      command: "proa node start --id 1 --servers '1,a:4001;2,b:4001;3,c:4001' --data ./n1",
+      command: "proa node start --id 1 --servers '1,a:4001;2,b:4001;3,c:4001' --data ./n1 --cert tls/node-1.crt",
       description: "the first of three nodes of a static cluster; clients use port 5001",
     },
     {
