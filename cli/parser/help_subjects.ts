@@ -93,6 +93,7 @@ export function environmentSections(): readonly Section[] {
           "XDG_STATE_HOME",
           "the parent of proa's folder for the default node, the demo and logs, instead of ~/.local/state",
         ],
+        ["PROA_PARENT", "set by lock, run and kv watch --exec: the cluster and the space of the commands in their job"],
         ["PROA_EDITOR", "the editor of proa kv edit, before VISUAL and EDITOR"],
         ["NO_COLOR", "turns colors off"],
         ["HTTPS_PROXY", "with HTTP_PROXY and NO_PROXY, the proxy for backups in S3; nodes are always reached directly"],
