@@ -60,7 +60,8 @@ deploy() {
   message=$(printf '%s\n' "$commit" | jq --raw-input --raw-output '.[:120]')
 
   apply "$@" --dry-run --quiet # for the log, because the apply prints JSON
-  result=$(apply "$@" --message "$message" --json) || {
+  # An undo would not revert the adoption of the hotfixes that the files keep.
+  result=$(apply "$@" --no-adopt --message "$message" --json) || {
     status=$?
     printf '%s\n' "$result" >&2
     exit "$status"
@@ -68,6 +69,8 @@ deploy() {
   printf '%s\n' "$result" | jq --raw-output '"deployed rev=\(.revision)"'
 
   sh check.sh "$environment" || undo
+  # Adopts those hotfixes. A newer hotfix prevents that, and is only reported.
+  apply --message "Adopt the hotfixes that the files keep" --quiet || true
 }
 
 undo() {

@@ -31,6 +31,7 @@ test("a read-only user's plan names each hotfix that it would take back, with au
     const pool = { key: "pool", kind: "put", revision, author: "root", message: "INC-7", timeMs: expect.any(Number) };
     expect(hotfixes[1]).toEqual(pool);
     const before = await ci.revision();
+    expect((await rejection(reader.apply("app/", next))).code).toBe("FORBIDDEN");
     for (const dryRun of [true, false])
       expect(await ci.apply("app/", next, { ...guarded, dryRun })).toEqual({
         ok: false,

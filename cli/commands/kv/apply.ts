@@ -58,6 +58,7 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     dryRun: request.dryRun,
     message: request.message,
     failOnHotfix: request.failOnHotfix,
+    noAdopt: request.noAdopt,
     allowShrink: request.allowShrink || puts.length === 0,
     refusalOf: (plan: Plan) => omissionRefusalOf(input, deletionsOf(plan)),
     requestId: request.requestId === undefined ? null : parseRequestId(request.requestId),

@@ -145,6 +145,7 @@ const apply = command({
     ),
     failOnHotfix: flag("exit with 6 instead of overwriting a hotfix; the default without --if-rev"),
     noFailOnHotfix: flag("overwrite hotfixes"),
+    noAdopt: flag("do not mark the hotfixes that have the value of the input as deployed"),
     message,
     from,
     ...formatOptions,

@@ -16,6 +16,7 @@ import { fingerprintOf, keyText, type RequestId } from "../../wire/mod.ts";
 import { asDeployment, runAnnotated } from "../annotations.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
+import { txnOperation } from "../keys/txn.ts";
 import { requireAnnotations } from "../last_write.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { followingId } from "../repeats.ts";
@@ -41,6 +42,8 @@ export interface ApplyRequest extends WantedKeys {
   readonly message?: string | undefined;
   /** Whether a hotfix prevents the apply. Default: unless `ifRevision` is set. True needs a cluster that records deployments. */
   readonly failOnHotfix?: boolean | undefined;
+  /** Leaves the unchanged keys alone, so that the hotfixes among them remain hotfixes. */
+  readonly noAdopt?: boolean | undefined;
   /** Accepts a plan that deletes most keys. */
   readonly allowShrink?: boolean | undefined;
   /** A check of the caller, which precedes the other checks. */
@@ -84,6 +87,7 @@ export async function applyKeys(ports: ApplyPorts, request: ApplyRequest, limits
     if (result?.succeeded !== false) {
       if (result !== null && result.changed > 0) return describe(store, request, next, { result, options });
       if (next.kind === "failed") throw next.error;
+      if (next.kind === "refused" && !request.dryRun) await requireWritePermission(store, next.plan, options);
       if (next.kind === "conflict" || next.kind === "refused") return next;
       if (result !== null && next.kind === "write") throw usedIdError();
       return doneAt(next.plan.revision, next);
@@ -148,6 +152,7 @@ async function reviewHotfixes(
   try {
     if (isRequired && plan.changes.length === 0) await requireAnnotations(store, request.prefix, options);
     const hotfixes = await hotfixesIn(store, plan, options);
+    if (request.noAdopt === true) return { hotfixes, adoptable: [] };
     return { hotfixes, adoptable: await adoptableIn(store, { plan, wanted: request }, options) };
   } catch (error) {
     if (isRequired || !(error instanceof ProaError) || error.reason !== "no_annotations") throw error;
@@ -174,6 +179,16 @@ async function send(
       cause: error,
     });
   }
+}
+
+/** The hint of a refusal is of no use to a user who may not write, so the denial takes precedence. Writes nothing. */
+async function requireWritePermission(store: OperationRunner, { changes }: Plan, options: CallOptions): Promise<void> {
+  const [change] = changes;
+  if (change === undefined) return;
+  // A node authorizes both branches, and a transaction without conditions never runs `else`.
+  await store.run(txnOperation({ then: [], else: [{ delete: change.key }] }), options).catch((error: unknown) => {
+    if (!(error instanceof ProaError) || error.code === "FORBIDDEN") throw error;
+  });
 }
 
 /** Identifies what the caller asked for, because the transaction of a repeated request differs from the first. */
