@@ -57,7 +57,7 @@ test("the typed read returns a generated object that was applied, directly or as
 test("the typed read returns generated records whose names have slashes, and ignores unknown members", () =>
   withClient(async (client) => {
     const property = fc.property(configurationsWithSlashes, async ({ shape, value }) => {
-      await client.apply("app/", value);
+      await client.apply("app/", value, { allowShrink: true });
       const schema = zodOf(shape);
       for (const form of [schema, undeclared(schema)]) expect(await get(client, form)).toEqual(schema.parse(value));
     });
