@@ -1,6 +1,5 @@
 /** A schedule of backups needs recipients, or the operator's choice of `none`. */
 import { expect, test } from "bun:test";
-import { generateIdentity, identityToRecipient } from "age-encryption";
 import { recipientsIn, scheduleRecord } from "../../src/service/backup/schedule.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
@@ -41,7 +40,7 @@ test("cluster set names the way forward, and an unset variable does not clear th
   withSingleNode(async ({ endpoint, client: { admin } }) => {
     const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
     expect(await proa("proa cluster set backup_to=/backups")).toMatch(/age-keygen.*backup_recipients=none.*exit 2$/s);
-    const recipient = await identityToRecipient(await generateIdentity());
+    const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
     await admin.changeSettings({ backup_recipients: recipient });
     expect(await proa("proa cluster set backup_recipients=")).toEndWith("exit 2");
     expect(await admin.backupStatus()).toMatchObject({ state: "off", recipients: [recipient] });

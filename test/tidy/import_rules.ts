@@ -127,7 +127,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/wire\/(level|limits)\.ts$/,
     because: "mod.ts does not load in a browser",
   },
-  { from: /^src\/service\/backup\//, to: /^src\/host\/sandbox\.ts$/, because: "a unit can hide the backup directory" },
+  {
+    from: /^src\/service\/backup\//,
+    to: /^src\/host\/(sandbox|mounts)\.ts$/,
+    because: "a unit or a missing mount can hide the backup directory",
+  },
   { from: /^src\/raft_app\/codec\.ts$/, to: /^node:buffer$/, because: "a Buffer arrives as a Buffer" },
   {
     from: /^src\/lib\/checksum\.ts$/,

@@ -30,7 +30,7 @@ export async function set(options: RequestOf<"space set">, context: Context): Pr
   if (Object.keys(body).length === 0) throw usageError("space set", "neither --quota nor --voters is given");
   const admin = adminOf(context);
   const space = await admin.changeSpace(name, { ...body, ...(noWait && { wait: false }) });
-  // An older node reports an unfinished move only in this field.
+  // During a rolling upgrade, a node may report an unfinished move only in this field.
   if (space.moving === true && !noWait) throw unfinishedMoveError(name);
   const clusterVoters = space.moving === true ? await followedVoters(space, admin) : undefined;
   const voters = votersText(space, clusterVoters);

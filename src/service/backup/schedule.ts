@@ -9,7 +9,7 @@ import type { Json } from "../../api/types.ts";
 export const scheduleRecord = "backup/schedule";
 /** The public keys that backups are encrypted to, separated by commas. They also apply without a schedule. */
 export const recipientsRecord = "backup/recipients";
-/** Exists once an operator has set `backup_recipients=none`. It is a record of its own, because older nodes take any recipient for a key. */
+/** Exists once an operator has set `backup_recipients=none`. It is a record of its own, because every word of the recipients is a key. */
 export const declinedRecord = "backup/declined";
 export const resultRecord = "backup/result";
 

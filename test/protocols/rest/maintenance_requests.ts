@@ -60,6 +60,8 @@ export function askDuringAlarm(api: DescribedApi): Promise<void> {
     for (const target of ["other", "backups"])
       await api.ask(url, "PATCH /v1/settings", json({ backup_to: `${directory}/${target}`, backup_interval: "1s" }));
     await askUntil(api, url, "GET /v1/backup", '"unpruned"');
+    await api.ask(url, "PATCH /v1/settings", json({ backup_recipients: "none" }));
+    await api.ask(url, "GET /v1/backup");
     const alarm = { method: "POST", ...json({ action: "ACTIVATE", memberID: 1, alarm: "NOSPACE" }) };
     await (await fetch(`http://127.0.0.1:${etcdPort}/v3/maintenance/alarm`, alarm)).text();
     for (const call of ["GET /api/status", "GET /v1/nodes"]) await askUntil(api, url, call, "NOSPACE");
