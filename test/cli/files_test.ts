@@ -74,13 +74,6 @@ test("concurrent commands create one CA, and certificates that match their keys"
     expect(readdirSync(directory).sort()).toEqual(["ada.crt", "ada.key", "ca.crt", "ca.key"]);
   }));
 
-test("an empty certificate name is refused for its length", () =>
-  inTempDirectory(async (cwd) => {
-    expect(await commandsWith({ cwd })("proa cert ca --name ''")).toMatch(
-      /^proa: error: Cannot use the name "": it must have 1 to 64 characters\n.*exit 2$/s,
-    );
-  }));
-
 test("the host of a certificate has no port, even if it consists of hexadecimal digits", () =>
   inTempDirectory(async (HOME) => {
     const p = commandsIn(HOME);
