@@ -7,10 +7,9 @@ import { defaultEndpoints } from "../api/endpoints.ts";
 import { clusterHeader } from "../client/cluster_choice.ts";
 import { probe } from "../client/http/exchange.ts";
 import { acceptsConnections } from "../host/try_ports.ts";
-import { nullIfFailed } from "../lib/errors.ts";
+import { exitOfCode, nullIfFailed } from "../lib/errors.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
 import { wrapWriteErrors } from "../lib/system_errors.ts";
-import { tlsHeader } from "../service/access/tls.ts";
 import { hasDefaultPort, runningDemoServices } from "./demo_services.ts";
 import { demoClusterName, realNodeFile } from "./paths.ts";
 import type { Variables } from "../client/contexts.ts";
@@ -33,7 +32,9 @@ async function isRealNode(endpoint: string): Promise<boolean> {
   const [host = "", port] = endpoint.split(":");
   if (!(await acceptsConnections({ host, port: Number(port) }))) return false;
   const response = await probe(endpoint, "GET /api/status", probeTimeoutMs).catch(nullIfFailed);
-  if (response === null || ![clusterHeader, tlsHeader].some((name) => response.headers.has(name))) return false;
-  const status = parseJson(response.body);
-  return !isRecord(status) || status["cluster"] !== demoClusterName;
+  if (response === null) return false;
+  const body = parseJson(response.body);
+  const { cluster, error } = isRecord(body) ? body : {};
+  if (response.headers.has(clusterHeader)) return cluster !== demoClusterName;
+  return isRecord(error) && error["code"] === "UNAUTHORIZED" && error["exit"] === exitOfCode.UNAUTHORIZED; // TLS or users
 }

@@ -20,7 +20,7 @@ function expectOutput(script: string, expected: string): () => Promise<void> {
       join(host.home, "test.sh"),
       `ip link set lo up; unset TEST_PROA_REAL_NODE
       where() { echo $(${process.execPath} where.ts) $(proa get name); }
-      start() { "$@" proa node start --data real --detach -q; proa put name real -e 127.0.0.1:5001 -q; }
+      start() { proa node start --data real --detach -q; proa put name real -e 127.0.0.1:5001 -q; }
       ${script}`,
     );
     expect(await host.ok("unshare --net --pid --fork --mount-proc --kill-child sh -e test.sh")).toBe(expected);
@@ -42,7 +42,9 @@ test.skipIf(reason !== null)(
   `a later node takes precedence over a demo on other ports, and another demo does not${leftOut(reason)}`,
   expectOutput(
     `proa demo up --nodes 1 --dir other -q; proa demo up --nodes 1 -q; proa put name demo -q -e 127.0.0.1:5011; where
-    proa demo down --dir other -q; start; where`,
-    "demo demo\nreal real",
+    proa demo down --dir other -q; start; where
+    proa node stop --data real -q; proa demo up -q; proa node start --existing --data real --init --detach >/dev/null 2>&1
+    proa context use --none -q; proa get name 2>&1 | grep -o "requires TLS"`,
+    "demo demo\nreal real\nrequires TLS",
   ),
 );
