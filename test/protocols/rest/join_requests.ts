@@ -1,4 +1,5 @@
 /** Exercises the routes under `/v1/join` for the OpenAPI test. */
+import { X509Certificate } from "node:crypto";
 import { expect } from "bun:test";
 import { newPrivateKey, publicKeyOf } from "../../../src/net/tls/keys.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
@@ -61,6 +62,7 @@ export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promi
     await ask("GET /v1/certificates", 200);
   }
   await ask("POST /v1/certificates/revocations", 400, { serial: "serial=0A" });
+  await ask("POST /v1/certificates/revocations", 200, { serial: new X509Certificate(certificate).serialNumber });
   await ask("GET /v1/certificates", 200);
   await ask("POST /v1/ca/rotation", 400, { replace: "short" });
   await ask("POST /v1/ca/rotation", 413, " ".repeat(100_000));
