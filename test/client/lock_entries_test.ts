@@ -61,3 +61,9 @@ test("a key belongs to an etcd lock only if it is named after its own lease", ()
   expect([api("worker/1", 1), api("item/10", 16), api("a/b", 11), api("3e8", 1000)]).toEqual([null, null, null, null]);
   expect([api("/proa/lock/a/7", 7), api("/proa/lock/a", 0), api("/proa/lock", 0)]).toEqual(["proa", "proa", null]);
 });
+
+test("the key of an entry with a custom value records the number of holders", () => {
+  const entry = { key: "/proa/lock/a/holders-3/7", value: "custom", createRevision: 1, lease: 7 };
+  expect(locksOf([entry])).toMatchObject([{ name: "a", holdersMax: 3, holders: [{ value: "custom" }] }]);
+  expect(locksOf([{ ...entry, key: "/proa/lock/holders-3/7" }])).toMatchObject([{ name: "holders-3", holdersMax: 1 }]);
+});
