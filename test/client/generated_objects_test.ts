@@ -46,7 +46,9 @@ function yamlOf(value: unknown, indent = "\n"): string {
 test("the typed read returns a generated object that was applied, directly or as YAML", () =>
   withClient(async (client) => {
     const property = fc.property(configurations, fc.boolean(), async ({ shape, value }, isYaml) => {
-      await (isYaml ? applyFile(client, yamlOf(value)) : client.apply("app/", value, { allowEmpty: true }));
+      await (isYaml
+        ? applyFile(client, yamlOf(value))
+        : client.apply("app/", value, { allowEmpty: true, allowShrink: true }));
       const schema = zodOf(shape);
       expect(await get(client, schema)).toEqual(value);
       expect(await get(client, undeclared(schema))).toEqual(value);

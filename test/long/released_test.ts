@@ -130,7 +130,7 @@ describe.each(Object.keys(samples))("data written by release %s", (commit) => {
       expect({ keys: restored.store.keyCount, revision: restored.revision }).toEqual(snapshot);
       expect(keysOf(await output("kv", "export"))[0]).toEqual(keysOf(exported)[0]); // its revisions, too
       await client.deleteRange({});
-      await output("kv", "import", "-f", samplePath(commit, "export.jsonl"));
+      await output("kv", "import", "-f", samplePath(commit, "export.jsonl"), "--without-leases");
       expect(valuesOf(await output("kv", "export"))).toEqual(valuesOf(exported));
     }));
 });
@@ -219,7 +219,7 @@ test.each([
       JSON.parse(await output("kv", "history", ...selection, "--json")).revisions.map(({ message }) => message);
     expect(await messagesOf("--prefix", "")).toEqual([undefined, "unused", "Störung 7", "3f2a9c1 First deployment"]);
     expect(await messagesOf("--prefix", "", "--space", "team")).toEqual(["in a space"]);
-    const { hotfixes } = await client.apply("app/", { host: "db2", pool: 10 }, { dryRun: true });
+    const { hotfixes } = await client.apply("app/", { host: "db2", pool: 10 }, { dryRun: true, failOnHotfix: false });
     expect(hotfixes).toMatchObject([{ key: "pool", message: "Störung 7" }]);
   }),
 );

@@ -13,7 +13,7 @@ export async function applyFile(
   read = (yaml: string) => readYaml(yaml, false),
 ): Promise<void> {
   const values = new Map(read(text).pairs.map(({ command }) => [Buffer.from(command.key).toString(), command.value]));
-  await client.apply("app/", values, { allowEmpty: true });
+  await client.apply("app/", values, { allowEmpty: true, allowShrink: true });
 }
 
 export const get = (client: Client, schema: Schema) => client.prefix("app/").object(schema).get();
