@@ -41,9 +41,7 @@ export function clusterSource(
         ),
       });
     await read(pathInSpaces(request.path).replace("{space}", space)).catch((error: unknown) => {
-      // A replica of proa/raft has no spaces.
-      const isRejected = error instanceof ProaError && error.code === "INVALID_REQUEST" && error.reason === undefined;
-      if (!isRejected || space !== defaultSpace) throw error;
+      if (space !== defaultSpace || !lacksSpaces(error)) throw error;
       return read(request.path);
     });
     return null;
@@ -59,6 +57,12 @@ export function clusterSource(
         return download(space, onChunk);
       }),
   };
+}
+
+/** Whether the route of a space was rejected by a replica of proa/raft, or by a build without spaces. */
+function lacksSpaces(error: unknown): boolean {
+  if (!(error instanceof ProaError)) return false;
+  return error.code === "UPGRADE_NEEDED" || (error.code === "INVALID_REQUEST" && error.reason === undefined);
 }
 
 async function listSpaces(client: HttpClient, consistency?: "stale"): Promise<readonly string[]> {
