@@ -116,7 +116,7 @@ test("an undo without options rejects after a later write, and names the revert 
     await client.put("app/b", "hotfix");
     const error = await rejection(applied.undo());
     expect(error).toMatchObject({ code: "PRECONDITION_FAILED", applied: "no" });
-    expect(error.hint).toContain(`proa kv revert --prefix app/ --rev ${revision}`);
+    expect(error.hint).toContain(`proa kv revert --prefix app/ --rev ${revision} --space default`);
     expect(await contentsOf(client)).toBe("a=new b=hotfix");
     expect(await applied.undo({ atomic: false })).toEqual({ skipped: ["b"] });
   }));

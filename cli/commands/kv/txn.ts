@@ -121,8 +121,8 @@ function etcdSyntaxHint(line: string): string {
 function comparisonOf(words: LineWords): Fields {
   const first = words.next();
   if (first === "any" || first === "none") {
-    if (words.isAtEnd) throw new FieldError(`${first} needs a prefix`);
-    const prefix = words.next();
+    const prefix = words.isAtEnd ? null : words.next();
+    if (prefix === null) throw new FieldError(`${first} needs a prefix`);
     if (!words.isAtEnd) throw new FieldError(`expected only a prefix after ${first}; quote a prefix that has spaces`);
     return { ...bytesField("prefix", prefix), exists: first === "any" };
   }

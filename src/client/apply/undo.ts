@@ -22,7 +22,7 @@ export interface UndoOptions extends CallOptions, MessageOptions {
   readonly asDeployment?: boolean | undefined;
 }
 
-export type UndoClient = RevertClient & Pick<KeyStore, "checkOptions" | "scan"> & { readonly space?: string };
+export type UndoClient = RevertClient & Pick<KeyStore, "checkOptions" | "scan"> & { readonly space: string };
 
 /** Returns the keys that it has skipped, and the number of revisions that it has taken. */
 export async function undoRevision(
@@ -70,13 +70,13 @@ const namedKeysMax = 3;
 
 function obstacleError(
   obstacles: readonly RevertObstacle[],
-  { prefix, from, space }: { readonly prefix: string; readonly from: number; readonly space: string | undefined },
+  { prefix, from, space }: { readonly prefix: string; readonly from: number; readonly space: string },
 ): NotAppliedError {
   const names = obstacles.slice(0, namedKeysMax).map(({ key }) => displayKey(key));
   const more = obstacles.length > namedKeysMax ? ` and ${obstacles.length - namedKeysMax} more` : "";
   const problem = `${names.join(", ")}${more} cannot be reverted`;
   const keys = [...optionWords("prefix", prefix), ...(prefix === "" ? ["--allow-empty-prefix"] : [])];
-  const restore = proa`kv revert ${keys} --rev ${from} ${space === undefined ? [] : ["--space", space]}`;
+  const restore = proa`kv revert ${keys} --rev ${from} --space ${space}`;
   const remedy = obstacles.some(({ outcome }) => outcome === "conflict")
     ? ["to restore the whole earlier state, which also takes back the later changes: ", restore]
     : ["atomic: false reverts the other keys"];
