@@ -28,29 +28,29 @@ export const applyMutants: readonly Mutant[] = [
     replace: "[asDeployment]: request.failOnHotfix === true",
   }),
   wholeMutant("apply: the guard permits one hotfix", {
-    file: apply,
-    find: "hotfixes?.length !== 0",
-    replace: "(hotfixes?.length ?? 0) > 1",
+    file: "src/client/apply/refusals.ts",
+    find: "hotfixes.length === 0",
+    replace: "hotfixes.length <= 1",
   }),
-  wholeMutant("apply: a guarded apply adopts nothing", {
+  wholeMutant("apply: it adopts nothing", {
     file: apply,
-    find: "const adoptable = isGuarded ?",
-    replace: "const adoptable = false ?",
+    find: "transactionOf(plan, adoptable)",
+    replace: "transactionOf(plan, [])",
   }),
-  wholeMutant("apply: an apply without the guard adopts keys", {
+  wholeMutant("apply: a plain apply overwrites hotfixes", {
     file: apply,
-    find: "const adoptable = isGuarded ?",
-    replace: "const adoptable = hotfixes !== null ?",
+    find: "failOnHotfix = request.ifRevision === null",
+    replace: "failOnHotfix = false",
   }),
   wholeMutant("apply: a delete is no hotfix", {
     file: hotfixes,
-    find: "if (isHotfix(one.write))",
-    replace: "if (isHotfix(one.write) && !one.write.isDelete)",
+    find: "return isUndeployed(write) &&",
+    replace: "return isUndeployed(write) && !write.isDelete &&",
   }),
   wholeMutant("apply: a write with a message is no hotfix", {
     file: hotfixes,
-    find: "annotation?.isDeployment !== true",
-    replace: "annotation === null",
+    find: "lease === 0 && annotation?.isDeployment !== true",
+    replace: "lease === 0 && annotation === null",
   }),
   wholeMutant("apply: the delete of a key with a lease is a hotfix", {
     file: hotfixes,
@@ -61,6 +61,11 @@ export const applyMutants: readonly Mutant[] = [
     file: undo,
     find: "options.atomic !== false ?",
     replace: "false ?",
+  }),
+  wholeMutant("undo: it is atomic only on request", {
+    file: undo,
+    find: "options.atomic !== false ?",
+    replace: "options.atomic === true ?",
   }),
   wholeMutant("undo: an apply without changes reverts the write of another client", {
     file: "src/client/apply/from_object.ts",

@@ -25,7 +25,7 @@ function withWriter(body: (scene: Scene) => Promise<void>): Promise<void> {
     await enableUsers(node);
     const proa = commandsWith({ env: { PROA_ENDPOINTS: node.endpoint, PROA_TIMEOUT: "30s" } });
     const asRoot = (line: string) => proa(`PROA_USER=root:${passwords.root} proa ${line}`);
-    await asRoot("role grant writing read --prefix ''");
+    await asRoot("role grant writing read --prefix '' --allow-empty-prefix");
     const clientOf = (user: "root" | "writer") =>
       connect({ endpoints: [node.endpoint], credentials: { user, password: passwords[user] }, timeoutMs: 20_000 });
     using root = clientOf("root");
@@ -55,12 +55,15 @@ test("a denied import reports the keys that it has only deleted", () =>
     const names = ["admin", ...Array.from({ length: 128 }, (_, at) => `app/${100 + at}`)];
     await Promise.all(names.map((name) => root.put(name, "1")));
     expect(
-      await errorOf("kv import - --from yaml --prefix '' --delete --allow-empty-prefix", "app/100: 1\nadmin: 1\nb: 1\n"),
+      await errorOf(
+        "kv import - --from yaml --prefix '' --delete --allow-empty-prefix",
+        "app/100: 1\nadmin: 1\nb: 1\n",
+      ),
     ).toMatchObject(denial("no", /^root can grant/));
     await root.put("app/last", "1");
-    expect(await errorOf("kv import - --from yaml --prefix '' --delete --allow-empty-prefix", "app/100: 1\n")).toMatchObject(
-      denial("unknown", /^some keys may be/),
-    );
+    expect(
+      await errorOf("kv import - --from yaml --prefix '' --delete --allow-empty-prefix", "app/100: 1\n"),
+    ).toMatchObject(denial("unknown", /^some keys may be/));
     expect(await keys()).not.toContain("app/last");
   }));
 

@@ -104,7 +104,8 @@ for (const format of ["jsonl", "json", "yaml", "env", "dir"]) {
 
 roundTrip("keys survive a delete and its undo", keys, async ({ client, proa }, drawn) => {
   const before = await putAll(client, drawn);
-  const { revision } = JSON.parse(await proa("proa kv del --prefix '' --allow-empty-prefix --json"));
+  await proa("proa kv del --prefix '' --allow-empty-prefix");
+  const revision = await client.revision();
   const { undo } = JSON.parse(await proa(`proa kv history --prefix '' --since ${revision} --json`)).revisions[0];
   expect(await listing(client)).toEqual([]);
   expect(await proa(`${undo} --dry-run`)).toContain(`${before.length} added, 0 changed, 0 deleted`);
