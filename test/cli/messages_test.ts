@@ -64,18 +64,18 @@ test("below its feature level, each command fails with a hint before it writes o
     { level: 0 },
   ));
 
-test("a plan warns of a hotfix on stderr, and --fail-on-hotfix keeps it until the input has it", () =>
+test("a plan names a hotfix on stderr, and an apply keeps it until the input has it", () =>
   withCommands(async ({ proa }) => {
     await proa(apply, "pool: 10\nlog: info\n");
     await proa("proa put app/pool 50 -m INC-7");
     const input = "pool: 10\nlog: warn\n";
     const write = 'app/pool was written (revision 3): "INC-7"\n';
     const plan = "~ app/log\n~ app/pool\nwould add 0, change 2, delete 0 rev=3\n";
-    const warning = `proa: warning: hotfix: ${write}`;
-    expect(withoutTimes(await proa(`${apply} --dry-run --quiet`, input))).toBe(warning + plan);
+    const named = `hotfix: ${write}`;
+    expect(withoutTimes(await proa(`${apply} --dry-run --quiet`, input))).toStartWith(named);
     expect(withoutTimes(await proa(`${apply} --if-rev 2`, input))).toStartWith(write);
     const refused = withoutTimes(await proa(`${apply} --fail-on-hotfix`, input));
-    expect(refused).toStartWith(`${warning}proa: error: Cannot apply: it would take back 1 key that was changed`);
+    expect(refused).toStartWith(`${named}proa: error: Cannot apply: it would take back 1 key that was changed`);
     expect(refused).toEndWith("to overwrite them\nexit 6");
     expect(await proa(`${apply} --fail-on-hotfix --dry-run --exit-code`, input)).toEndWith(`${plan}exit 6`);
     const hotfix = {
@@ -116,11 +116,11 @@ test("an adoption leaves alone a key whose record has a condition", () =>
     expect(await client.get("app/a")).toMatchObject({ text: "hotfix", modRevision: 2 });
   }));
 
-test("an adoption that exceeds one revision warns of the remaining keys", () =>
+test("an adoption that exceeds one revision counts the remaining keys", () =>
   withCommands(async ({ proa, client }) => {
     const names = Array.from({ length: 10_002 }, (_, at) => `k${at}`);
     await client.txn({ then: names.map((name) => ({ put: `app/${name}`, value: "1" })) }, { large: true });
-    const adopt = () => proa(`${apply} --fail-on-hotfix --quiet`, names.map((name) => `${name}=1\n`).join(""));
-    expect(await adopt()).toStartWith("proa: warning: 2 unchanged keys do not fit");
-    expect(await adopt()).toBe("");
+    const adopt = () => proa(apply, names.map((name) => `${name}=1\n`).join(""));
+    expect(await adopt()).toStartWith("2 unchanged keys count as hotfixes");
+    expect(await adopt()).toStartWith("wrote the same values again");
   }));

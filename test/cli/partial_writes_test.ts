@@ -56,13 +56,13 @@ test("a denied import reports the keys that it has only deleted", () =>
     await Promise.all(names.map((name) => root.put(name, "1")));
     expect(
       await errorOf(
-        "kv import - --from yaml --prefix '' --delete --allow-empty-prefix",
+        "kv import - --from yaml --prefix '' --delete --allow-empty-prefix --allow-shrink",
         "app/100: 1\nadmin: 1\nb: 1\n",
       ),
     ).toMatchObject(denial("no", /^root can grant/));
     await root.put("app/last", "1");
     expect(
-      await errorOf("kv import - --from yaml --prefix '' --delete --allow-empty-prefix", "app/100: 1\n"),
+      await errorOf("kv import - --from yaml --prefix '' --delete --allow-empty-prefix --allow-shrink", "app/100: 1\n"),
     ).toMatchObject(denial("unknown", /^some keys may be/));
     expect(await keys()).not.toContain("app/last");
   }));
@@ -80,9 +80,13 @@ async function withEtcd(body: (source: Client, url: string) => Promise<void>): P
 test("a denied import from etcd reports its deletes, and the changes that it has followed", () =>
   withWriter(({ root, errorOf, keys }) =>
     withEtcd(async (source, url) => {
-      for (const key of ["admin", "app/old"]) await root.put(key, "1");
-      expect(await errorOf(`kv import --from etcd ${url} --delete`)).toMatchObject(denial("unknown", /^some keys/));
-      expect(await keys()).toEqual(["admin"]);
+      // The last key is deleted by a transaction of its own.
+      const names = ["admin", ...Array.from({ length: 128 }, (_, at) => `app/${100 + at}`)];
+      await Promise.all(names.map((name) => root.put(name, "1")));
+      expect(await errorOf(`kv import --from etcd ${url} --delete --allow-empty-input --allow-shrink`)).toMatchObject(
+        denial("unknown", /^some keys/),
+      );
+      expect(await keys()).toEqual(names.slice(0, -1));
 
       await source.put("app/a", "1");
       const following = errorOf(`kv import --from etcd ${url} --follow`);
@@ -112,7 +116,7 @@ test("a denied revert reports the keys that it has restored beside the denied ke
 test("an undo that is denied after its first revision has an unknown outcome", () =>
   withWriter(async ({ root, writer, asRoot }) => {
     for (const key of ["app/a", "app/b"]) await root.put(key, large, { large: true });
-    const applied = await writer.apply("app/", { a: "1", b: "1" });
+    const applied = await writer.apply("app/", { a: "1", b: "1" }, { failOnHotfix: false });
     await asRoot("role grant writing write app/a");
     await asRoot("role revoke writing --prefix app/");
     expect(await rejection(applied.undo({ atomic: false }))).toMatchObject({

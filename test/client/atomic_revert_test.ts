@@ -11,8 +11,8 @@ type Span = Readonly<Record<"from" | "until", number>>;
 
 /** One revision changes `a`, deletes `b` and adds `c`. */
 async function deploy(client: Client): Promise<Span> {
-  const { revision: from } = await client.apply("app/", { a: "old", b: "old" });
-  const { revision: until } = await client.apply("app/", { a: "new", c: "new" });
+  const { revision: from } = await client.apply("app/", { a: "old", b: "old" }, { failOnHotfix: false });
+  const { revision: until } = await client.apply("app/", { a: "new", c: "new" }, { failOnHotfix: false });
   return { from, until };
 }
 
