@@ -24,7 +24,9 @@ function withTwoClusters(options: SingleNodeOptions, body: (scene) => Promise<vo
         for (const target of targets) await printer(`proa kv put app/v 1 ${target}`);
         for (const target of targets.slice(1)) await printer(`proa kv put app/v 2 ${target}`);
         const undoOf = async (line: string): Promise<string> =>
-          JSON.parse(await printer(line.replace("APPLY", "kv apply - --prefix app/ --json"), "v: 2\n")).undo;
+          JSON.parse(
+            await printer(line.replace("APPLY", "kv apply - --prefix app/ --no-fail-on-hotfix --json"), "v: 2\n"),
+          ).undo;
         const values = async (): Promise<string> => {
           const texts = await Promise.all(targets.map((target) => printer(`proa kv get app/v ${target}`)));
           return texts.map((text) => text.trim()).join(" ");
