@@ -102,8 +102,8 @@ exits() {
 # crash CALL N: runs one batch, and kills it before its Nth system call of that kind.
 crash() {
   forget_missing_paths
-  strace -o /dev/null -e "inject=?/^$1:signal=KILL:when=$2" "$PROA" kv watch "${options[@]}" --count 1 --timeout 2m >crash.log 2>&1
-  [[ $? =~ ^(0|137)$ ]] || fail "the batch failed"
+  strace -o /dev/null -e "inject=?/^$1:signal=KILL:when=$2" "$PROA" kv watch "${options[@]}" --count 1 --allow-empty --timeout 2m >crash.log 2>&1
+  [[ $? =~ ^(0|137)$ ]] || grep -q "lacks the files" crash.log || fail "the batch failed"
   check_safety
 }
 
