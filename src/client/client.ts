@@ -535,7 +535,10 @@ export class Client {
   /** A client whose deadline starts now. `signal` must include the closing of this client. */
   private httpClient(
     { timeoutMs = this.timeoutMs, signal }: CallOptions,
-    { first, space = this.httpOptions.space }: { readonly first?: string | undefined; readonly space?: string | null },
+    {
+      first,
+      space = this.httpOptions.space ?? null,
+    }: { readonly first?: string | undefined; readonly space?: string | null },
   ): HttpClient {
     const endpoints = [...new Set([...(first === undefined ? [] : [first]), ...this.router.endpoints])];
     const deadline = this.clock.now() + checkedTimeout(timeoutMs);
