@@ -157,7 +157,7 @@ test("the error of a parser hides the password in its input", () =>
       [`backup info ${url.replace("x", '"')}`],
       ["kv import", `key,value,${url}\na,b,c`],
       ["kv batch", `{"op":"put","key":"a","value":{"password":"${password}"},"lease":"${url}"}`],
-      ["kv txn", `if value a ${url}`],
+      ["kv txn", `if ${url} a = 1`],
     ]) {
       const env = { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" };
       const { stdout, stderr } = await proa(line.split(" "), { env, stdin });

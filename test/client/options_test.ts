@@ -148,7 +148,7 @@ const otherMethods = {
 
 async function fixtureOf(client) {
   await client.deleteRange({});
-  const applied = await client.apply("k/", { a: "1" });
+  const applied = await client.apply("k/", { a: "1" }, { failOnHotfix: false });
   const kept = await client.lease.keepAlive((await client.lease.grant({ ttlMs: 60_000 })).id);
   return { client, applied, kept };
 }
@@ -288,7 +288,7 @@ test("an undo accepts the options of its apply, and values that ask for nothing 
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const options = { author: "ada", message: "" };
     await client.put("app/a", "1", { ...options, dryRun: "false" });
-    await (await client.apply("app/", { a: 2 }, options)).undo(options);
+    await (await client.apply("app/", { a: 2 }, { ...options, failOnHotfix: false })).undo(options);
     expect(await client.get("app/a")).toMatchObject({ text: "1", version: 3 });
   }));
 
