@@ -12,7 +12,7 @@ import { secretsInRejected } from "../../src/lib/secrets.ts";
 export const globalOptions = {
   endpoints: option("list", serviceList, "client ports to connect to, as host[:5001],… or https://host:port,…", {
     short: "e",
-    defaultText: "the context, a running demo, or 127.0.0.1:5001,:5002,:5003",
+    defaultText: "the context, a node on 127.0.0.1:5001,:5002,:5003, or a running demo",
   }),
   context: option("name", text, "the saved context to use", { defaultText: "the current context" }),
   clusterId: option("id", clusterIdText, "act only on this cluster, and fail on any other; printed commands have it"),

@@ -267,7 +267,8 @@ export class Client {
   /**
    * Makes the keys under `prefix` equal to `values` in one revision, or changes nothing. Nested names are joined by `/`.
    * Strings and bytes are stored as they are, null is skipped, and other values are stored as JSON. Locks and keys with a
-   * lease are left alone. `timeoutMs` applies to each request. Rejects with TOO_LARGE above 10,000 changes or 7.5 MiB.
+   * lease are never deleted. `timeoutMs` applies to each request. Rejects with TOO_LARGE above 10,000 changes or 7.5 MiB, and
+   * with PRECONDITION_FAILED if it would take back a hotfix, delete most keys, or write a key that is stored with a lease.
    */
   apply(
     prefix: string,

@@ -159,8 +159,8 @@ const set = command({
     { command: "proa cluster set history_age=7d", description: "keeps at least a week of history" },
     { command: "proa cluster set history_bytes=1GiB history_revisions=1000000", description: "two at once" },
     {
-      command: 'proa cluster set backup_to=/mnt/backups backup_recipients="$(age-keygen -y identity.txt)"',
-      description: "schedules encrypted backups",
+      command: 'proa cluster set backup_to=/mnt/backups backup_recipients="$public_key"',
+      description: "schedules backups that are encrypted to a key of age-keygen",
     },
   ],
 });

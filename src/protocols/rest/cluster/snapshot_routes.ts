@@ -63,7 +63,7 @@ async function send(exchange: Exchange, query: Query<"GET /v1/snapshot">): Promi
 }
 
 /**
- * Commands up to 0.7.0 request `default` by the path of the whole cluster, and cannot read a whole backup. Their HTTP
+ * Compatibility (0.7.0): its commands request `default` by the path of the whole cluster, and cannot read a whole backup. Their HTTP
  * client closes each connection and has no name of its own, unlike curl, browsers and the `fetch` of any runtime.
  */
 function hasHeadersOfCommand({ request: { headers } }: Exchange): boolean {
