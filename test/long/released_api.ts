@@ -21,7 +21,7 @@ const releasedAddition = new RegExp(String.raw`^(?!${latestRelease}).*\.\w+: is 
 /** A new option can change which overload a call selects, or collide with a field of the program. This compiles with 0.6.0. */
 const passedOptions = `
 import type { ApplyOptions, Client } from "proa";
-type Context = { signal: AbortSignal; message: { body: string }; requestId: number | null };
+type Context = { signal: AbortSignal; traceId: number | null };
 export async function deploy(client: Client, options: Omit<ApplyOptions, "ifRevision">, context: Context) {
   await (await client.apply("app/", { a: 1 }, options)).undo(context);
   await (await client.prefix("app/").apply({ a: "1" }, options)).undo();
