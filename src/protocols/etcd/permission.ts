@@ -36,10 +36,11 @@ export function authorizeWatch(context: EtcdContext, query: ChangesQuery): Promi
 }
 
 /** Holds a request on an open call at the same gate as a new call. Null if it need not wait. */
-export function confirmCredentials({ service, user: { credentials } }: EtcdContext): Promise<void> | null {
+export function confirmCredentials({ service, user }: EtcdContext): Promise<void> | null {
+  const { credentials } = user;
   const { trust, revoked } = service.access;
   if (trust?.mayHaveEnded(credentials) !== true && revoked.check(credentials) === null) return null;
-  return holdMessage(service, credentials, 0, requestTimeoutMs).then((error) => {
+  return holdMessage(service, user, 0, requestTimeoutMs).then((error) => {
     if (error !== null) throw error;
   });
 }

@@ -11,7 +11,7 @@ import type { ServiceContext } from "../context.ts";
 import { notCaughtUpError, type RequestKind, unconfirmedSpaceError, waitError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
-import type { Credentials } from "./caller.ts";
+import type { Caller, Credentials } from "./caller.ts";
 import type { WaitOutcome } from "./freshness.ts";
 
 export interface GatedRequest {
@@ -44,16 +44,23 @@ export function mustConfirmChanges({ access, group }: ServiceContext, credential
   return access.trust?.mayHaveEnded(credentials) === true || access.revoked.check(credentials) !== null;
 }
 
-/** Holds a message of an open stream, of the size `bytes`, at the gate. Resolves to null if it may pass. */
+/**
+ * Holds a message of an open stream, of the size `bytes`, at the gate. Resolves to null if it may pass. Unlike a request,
+ * the message was authorized before it waited, so the caller's token is checked again.
+ */
 export function holdMessage(
   context: ServiceContext,
-  credentials: Credentials,
+  caller: Caller,
   bytes: number,
   timeoutMs = confirmTimeoutMs,
 ): Promise<ProaError | null> {
   const groupOf = (): GroupId => context.group;
+  const { credentials } = caller;
   const request = { kind: "read", credentials, groupOf, timeoutMs, bytes, failsFast: false } as const;
-  return new Promise((resolve) => void holdUntilCaughtUp(context, request, resolve));
+  return new Promise(
+    (resolve) =>
+      void holdUntilCaughtUp(context, request, (error) => resolve(error ?? context.access.checkSecret(caller))),
+  );
 }
 
 /** Calls `done` once, with null when the node has caught up, or with an error. Returns a function that cancels. */

@@ -20,13 +20,12 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
   let isCancelled = false;
   let cancel: (() => void) | undefined;
   const confirm: OnOutcome = (outcome) => {
-    const { credentials } = caller;
-    if (outcome.kind !== "done" || !mustConfirmChanges(context, credentials)) return end(outcome);
+    if (outcome.kind !== "done" || !mustConfirmChanges(context, caller.credentials)) return end(outcome);
     const body = new Uint8Array(outcome.body); // the node reuses the buffer of a response
     const deliver = (error: ProaError | null): void => {
       if (!isCancelled) end(error === null ? { ...outcome, body } : failed(error));
     };
-    detach(holdMessage(context, credentials, body.length).then(deliver));
+    detach(holdMessage(context, caller, body.length).then(deliver));
   };
   /** Where a new start must begin, because the revisions that an idle poll has passed may be compacted. */
   let passed = 0;

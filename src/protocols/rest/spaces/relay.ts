@@ -36,17 +36,14 @@ export async function relayToHost(exchange: Exchange): Promise<ServerResponse> {
 }
 
 /** A broken connection fails the body of a `fetch` with a `TypeError`, which the server would report as a bug. */
-function relayedBody(
-  source: ReadableStream<Uint8Array>,
-  { context, caller: { credentials } }: Exchange,
-): ReadableStream<Uint8Array> {
+function relayedBody(source: ReadableStream<Uint8Array>, { context, caller }: Exchange): ReadableStream<Uint8Array> {
   const reader = source.getReader();
   const cancel = (): Promise<void> => reader.cancel().catch(() => undefined);
   // The host sees the certificate of this node, so only this node can notice that the client's certificate has ended.
   const read = async (): ReturnType<typeof reader.read> => {
     const next = await reader.read();
-    if (next.done || !mustConfirmChanges(context, credentials)) return next;
-    const error = await holdMessage(context, credentials, next.value.length);
+    if (next.done || !mustConfirmChanges(context, caller.credentials)) return next;
+    const error = await holdMessage(context, caller, next.value.length);
     if (error === null) return next;
     await cancel();
     throw error;
