@@ -12,7 +12,8 @@ printf '%s\n' "$jobs" | while IFS= read -r job; do
   claim=queue/claims/$name
   lease=$(proa lease grant 30s)
   # Another worker may have claimed or finished the job since the listing.
-  branch=$(printf 'if\texists\t%s\nif\tmissing\t%s\nthen\tput-lease\t%s\t%s\t%s\n' "$job" "$claim" "$lease" "$claim" "$$" | proa kv txn)
+  branch=$(printf 'if\texists\t%s\nif\tmissing\t%s\nthen\tput-lease\t%s\t%s\t%s\nelse\tget\t%s\n' \
+    "$job" "$claim" "$lease" "$claim" "$$" "$claim" | proa kv txn)
   case $branch in then*)
     printf 'doing %s\n' "$name"
     printf 'then\tdel\t%s\n' "$job" | proa kv txn --quiet >/dev/null
