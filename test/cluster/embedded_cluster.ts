@@ -147,7 +147,11 @@ type Body = (cluster: EmbeddedCluster) => Promise<void>;
 export async function withEmbedded(...args: [Body] | [Options, Body]): Promise<void> {
   const [{ nodes, flags = [], ...place }, body] = args.length === 1 ? [{}, ...args] : args;
   // Heartbeats are most of the cost of an idle cluster.
-  const cluster = await EmbeddedCluster.start(nodes, ["--heartbeat", "300ms", ...flags], place);
+  const cluster = await EmbeddedCluster.start(
+    nodes,
+    flags.includes("--heartbeat") ? flags : ["--heartbeat", "300ms", ...flags],
+    place,
+  );
   cluster.host.options.env["PROA_ENDPOINTS"] = cluster.endpoints;
   await withLogs(cluster, async () => {
     await cluster.untilDone("the level is raised", (all) => all.every((status) => status?.level.agreed > 0));

@@ -88,7 +88,7 @@ shellTest("the printed commands for a key of any bytes act on that key, in its s
       };
       const all = ["/a", "/b", "0"].map((suffix) => Buffer.concat([stem, Buffer.from(suffix)]));
       const stored = async () => (await client.range({ prefix: "" })).items.map((item) => item.text).join("");
-      await kv("del", "--prefix=", "--yes");
+      await kv("del", "--prefix=", "--allow-empty-prefix");
       for (const [at, key] of all.entries()) await client.put(key, "abc"[at]);
 
       expect(await paste(await kv("ls", `--prefix=${typed}/`, "--values", "--limit=1"))).toMatch(/^[^\n]+\tb\n$/);

@@ -5,7 +5,7 @@ import { readServerEvents } from "../../../src/api/server_events.ts";
 export async function askAuthors(api, { url, client }): Promise<void> {
   await client.put("a/text", "without an author");
   for (const values of [{ text: "deployed" }, {}])
-    await client.apply("a/", values, { message: "why", allowEmpty: true });
+    await client.apply("a/", values, { message: "why", allowEmpty: true, failOnHotfix: false });
   await api.ask(url, "POST /v1/users", { body: JSON.stringify({ name: "ada", password: "x", roles: ["root"] }) });
   await api.ask(url, "POST /v1/auth", { body: JSON.stringify({ enabled: true }) });
   const headers = { authorization: `Basic ${btoa("ada:x")}` };
