@@ -116,7 +116,10 @@ async function revertsApplyAtOnce(page: Page, client: Client): Promise<void> {
   await page.getByLabel("all or nothing").uncheck();
   await client.put("deployed/7", "hotfix");
   await confirm(page, "Revert 300 keys", "The revert restored 299 keys, skipped 1 key.");
-  const { changed, revision: last } = await client.apply("deployed/", valuesOf("old"), { dryRun: true });
+  const { changed, revision: last } = await client.apply("deployed/", valuesOf("old"), {
+    dryRun: true,
+    failOnHotfix: false,
+  });
   expect([changed, last]).toEqual([["7"], revision + 2]);
 
   // A node of 0.5.0, or one with little memory, refuses the request.

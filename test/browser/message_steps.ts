@@ -62,7 +62,10 @@ export async function showsMessagesAsText(page: Page, root: Client): Promise<voi
     ["תיקון 1", "תיקון 1"],
   ] as const;
   for (const [message] of cases) await root.put("text/a", "1", { message });
-  const { revision } = await root.apply("text/", new Map([["a", "2"]]), { message: "4f2a9c1 Raise the pool" });
+  const { revision } = await root.apply("text/", new Map([["a", "2"]]), {
+    message: "4f2a9c1 Raise the pool",
+    failOnHotfix: false,
+  });
   const expected = ["4f2a9c1 Raise the pool", ...cases.map(([, shown]) => shown).toReversed()];
   for (const view of ["changes", "keys"]) {
     await visit(page, `?view=${view}&key=text/a`);
@@ -75,7 +78,8 @@ export async function showsMessagesAsText(page: Page, root: Client): Promise<voi
 }
 
 export async function revertsWithMessage(page: Page, root: Client, host: LocalHost): Promise<void> {
-  const deploy = (value: string) => root.apply("undo/", new Map(["a", "b", "c"].map((key) => [key, value])));
+  const deploy = (value: string) =>
+    root.apply("undo/", new Map(["a", "b", "c"].map((key) => [key, value])), { failOnHotfix: false });
   const message = "-it's  $(bad) `x` --space other";
   const newestMessage = async (): Promise<unknown> => {
     await page.locator(`[data-revision="${await root.revision()}"] .content .message`).waitFor();
