@@ -197,7 +197,7 @@ async function start<T>(
   const bound = { ...planned.bound };
   await application.check(settings, planned);
   const hasOwnCa = (): boolean => application.hasOwnCa?.(settings, planned) ?? false;
-  rejectIneffectiveSettings(settings, hasOwnCa);
+  rejectIneffectiveSettings(options, settings, hasOwnCa);
   for (const { host } of [bound.replicate, bound.service]) await waitForName(host, logger);
   const unprotected = await unprotectedPortError(settings, bound, { hasUsers: application.hasUsers ?? false });
   if (unprotected !== null && !(settings.tls === null && hasOwnCa())) throw unprotected;

@@ -3,7 +3,7 @@ import { formatHostPort } from "../api/server_list.ts";
 import { ProaError } from "../lib/errors.ts";
 import { isLoopback } from "../transport/mod.ts";
 import { withLoopbackResolved } from "./reachability.ts";
-import type { Addresses, NodeSettings } from "./settings.ts";
+import type { Addresses, NodeSettings, StartOptions } from "./settings.ts";
 
 /** What protects a node besides its settings. */
 export interface Protection {
@@ -46,12 +46,18 @@ export function needsInsecure(settings: NodeSettings, bound: Addresses): boolean
   return settings.etcdMember === undefined && gapIn(settings, bound, { hasUsers: false }) !== null;
 }
 
-/** Throws USAGE for a security setting that would not protect anything. `hasOwnCa` is true for a cluster from `--init`. */
-export function rejectIneffectiveSettings(settings: NodeSettings, hasOwnCa: () => boolean): void {
-  const { tls, tlsMode, clientCerts, tlsSan, certLifetime, auditLog, auditWrites } = settings;
+/**
+ * Throws USAGE for a security setting of this start that would not protect anything. An inherited setting passes, because
+ * only a start that also drops TLS can drop it. `hasOwnCa` is true for a cluster from `--init`.
+ */
+export function rejectIneffectiveSettings(
+  { tlsMode, clientCerts, tlsSan, certLifetime, auditWrites }: StartOptions,
+  { tls, auditLog }: NodeSettings,
+  hasOwnCa: () => boolean,
+): void {
   const reject = (flag: string, reason: string, remedy: string): never => {
     throw new ProaError("USAGE", `Cannot use ${flag}: ${reason}`, {
-      hint: `${remedy}; to drop a remembered setting, start once with --reset-settings --insecure`,
+      hint: `${remedy}; if --existing repeats it, start once with --reset-settings and the other flags`,
     });
   };
   if (auditWrites === true && auditLog === undefined)

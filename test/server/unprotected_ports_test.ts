@@ -125,3 +125,23 @@ test(
     await b.embed(`--data ~/secure --existing --client-certs required ${client}`, "https://");
   }),
 );
+
+test(
+  "a remembered setting without effect is dropped without the loss of TLS",
+  withEmbeddedHosts(async (a) => {
+    await createSecrets(a);
+    await a.embed(`${flagsOf(a)} ${client} ${cert}`);
+    await a.kill();
+    const path = join(a.home, "data", "security.json");
+    const stored = JSON.parse(readFileSync(path, "utf8")); // as 0.7.0 stores --audit-writes without an audit log
+    for (const settings of [stored.settings, stored.start.settings]) settings["audit.writes"] = "true";
+    writeFileSync(path, JSON.stringify(stored));
+    const refusal = await a.refusal("--data ~/data --existing");
+    expect(refusal).toContain("--reset-settings and the other flags");
+    for (const flags of ["--reset-settings", "--existing"]) {
+      await a.embed(`--data ~/data ${flags}`);
+      expect(Object.keys(recordOf(a))).toContain("tls.cert");
+      await a.kill();
+    }
+  }),
+);
