@@ -6,6 +6,8 @@ import { endpointsOf } from "../client/endpoints.ts";
 import { hasSecureScheme } from "../../src/api/endpoints.ts";
 import { checksumsOf, type Parent, parentVariable } from "../../src/client/parent_command.ts";
 
+const spaceFlags = ["space", "context"] as const;
+
 /** Empty if a program finds the same connection in `shell`, the variables that it inherits. */
 export function jobVariables(typed: GlobalInput, context: Context, shell: Environment): Environment {
   const { globals } = context;
@@ -25,7 +27,7 @@ export function jobVariables(typed: GlobalInput, context: Context, shell: Enviro
     context: globals.context ?? null,
     usesConnectionVariable: globals.connection !== undefined,
     endpoints: endpointsOf(context),
-    isSpaceTyped: (typed.space ?? typed.context) !== undefined && globals.space !== null,
+    spaceFlag: globals.space === null ? null : (spaceFlags.find((name) => typed[name] !== undefined) ?? null),
     checksums: checksumsOf(shell),
   };
   return { [parentVariable]: JSON.stringify(parent) };

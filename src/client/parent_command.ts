@@ -31,8 +31,8 @@ export interface Parent {
   readonly usesConnectionVariable: boolean;
   /** The endpoints that the parent uses, whatever has selected them. */
   readonly endpoints: readonly string[];
-  /** Whether a flag has selected the space, directly or through a context. */
-  readonly isSpaceTyped: boolean;
+  /** The flag that has selected the space, if any. */
+  readonly spaceFlag: "space" | "context" | null;
   /** From {@link checksumsOf}. A variable with another value was set by the job. */
   readonly checksums: Readonly<Record<string, number>>;
 }
@@ -66,14 +66,21 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
 
   const context = own.context ?? setByJob("PROA_CONTEXT");
   // A wrapper such as `proa --context prod` starts both commands, and then only the parent has --space.
-  if (context !== undefined) return context === flags.context ? withSpace(own) : own;
+  if (context !== undefined && context === flags.context) return withSpace(own);
+  if (context !== undefined) {
+    const spaceOfJob = (): string =>
+      valueOf("PROA_SPACE") ?? readContexts(env).contexts.get(context)?.space ?? "default";
+    if (needsSpace && parent.spaceFlag === "space" && spaceOfJob() !== flags.space)
+      throw ambiguity("space", "the job names a context with another space", parent);
+    return own;
+  }
   if (setByJob("PROA_CONNECTION") !== undefined) return own;
   const isOfParent = (endpoint: string): boolean => parent.endpoints.map(addressOf).includes(addressOf(endpoint));
   const listed = valueOf("PROA_ENDPOINTS") === undefined ? undefined : splitEndpoints(env["PROA_ENDPOINTS"] ?? "");
   const endpoints = own.endpoints ?? (setByJob("PROA_ENDPOINTS") === undefined ? undefined : listed);
   if (endpoints?.every(isOfParent) === false) {
     // These may be other nodes of the same cluster.
-    if (needsSpace && parent.isSpaceTyped && valueOf("PROA_SPACE") !== flags.space)
+    if (needsSpace && parent.spaceFlag !== null && valueOf("PROA_SPACE") !== flags.space)
       throw ambiguity("space", "the job names other endpoints and no space", parent);
     return own;
   }

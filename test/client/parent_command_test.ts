@@ -7,7 +7,7 @@ const staging: Omit<Parent, "checksums"> = {
   context: "ops",
   usesConnectionVariable: false,
   endpoints: ["a:1"],
-  isSpaceTyped: true,
+  spaceFlag: "context",
 };
 
 /** The variables of a job whose parent was started with `shell`. */
@@ -33,6 +33,10 @@ test("a job that names another cluster takes nothing from its parent", () => {
 
 test("a job that could mean either of two places is refused", () => {
   expect(() => withParentTarget({ endpoints: ["b:1"] }, jobOf())).toThrow("other endpoints and no space");
+  const withFlag = jobOf({}, { ...staging, flags: { space: "staging" }, spaceFlag: "space" });
+  expect(() => withParentTarget({ context: "ops" }, withFlag)).toThrow("a context with another space");
+  expect(() => withParentTarget({}, { ...withFlag, PROA_CONTEXT: "ops" })).toThrow("a context with another space");
+  expect(withParentTarget({ context: "ops", space: "own" }, withFlag).space).toBe("own");
   for (const name of ["PROA_SPACE", "PROA_CONTEXT", "PROA_ENDPOINTS", "PROA_CONNECTION"])
     expect(() => withParentTarget({}, jobOf({ [name]: "other" }))).toThrow(`${name} names another`);
   expect(() => withParentTarget({}, jobOf({}, { ...staging, flags: {} }))).toThrow("the current context has changed");

@@ -29,7 +29,7 @@ test("a job follows the context, the endpoints and the space of its parent, and 
         [`proa run --prefix app/ -e ${endpoint} --space staging -- ${get}`, "staging"],
         [`proa watch app/where --initial --count 1 ${staging} --exec '${get}'`, "staging"],
         [`proa lock a ${staging} -- ${get} --space default`, "default"],
-        [`proa lock a -e ${endpoint} --space staging -- ${get} --context here`, "default"],
+        [`proa lock a -e ${endpoint} --space staging -- ${get} --context here --space default`, "default"],
       ])
         expect((await bash(line)).trim(), line).toBe(output);
       expect(await bash(`PROA_SPACE=default proa lock a ${staging} -- ${get}`)).toContain("PROA_SPACE names another");
