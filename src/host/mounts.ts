@@ -13,9 +13,11 @@ export async function requireMounted(path: string): Promise<void> {
   const present = presentMountPoints();
   if (present.length === 0) return; // the system has no table of mounts
   const real = await resolveLinks(resolve(path));
-  const absent = configuredMountPoints().find(
-    (point) => point !== "/" && isWithin(real, point) && !present.includes(point),
-  );
+  const depthOf = (point: string): number => (isWithin(real, point) ? point.length : 0);
+  const mountedDepth = Math.max(1, ...present.map(depthOf));
+  const unmounted = configuredMountPoints().filter((point) => !present.includes(point));
+  const points = await Promise.all(unmounted.map((point) => resolveLinks(point)));
+  const absent = points.find((point) => depthOf(point) > mountedDepth);
   if (absent === undefined) return;
   throw new ProaError("LOCAL_RESOURCE", `Cannot write to ${path}: ${absent} is not mounted`, {
     hint: `mount it, or remove it from /etc/fstab or ${unitDirectory}`,

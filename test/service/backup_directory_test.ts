@@ -1,6 +1,6 @@
 /** A backup never goes to the local disk in place of a file system that is not mounted. */
 import { expect, test } from "bun:test";
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DirectoryTarget } from "../../src/service/backup/directory_target.ts";
 import { commandsWith } from "../cli/in_process.ts";
@@ -85,7 +85,9 @@ test.skipIf(reason !== null)(`backup save fails while a file system of fstab is 
   inTempDirectory((cwd) =>
     withSingleNode(async ({ endpoint }) => {
       mkdirSync(join(cwd, "mnt"));
-      writeFileSync(join(cwd, "fstab"), `share ${cwd}/mnt tmpfs defaults 0 0\n`);
+      symlinkSync("mnt", join(cwd, "link"));
+      // The second entry is never mounted, and does not matter once the first is.
+      writeFileSync(join(cwd, "fstab"), `share ${cwd}/link tmpfs defaults 0 0\nother ${cwd} tmpfs noauto 0 0\n`);
       const save = `"$0" backup save mnt/b -e ${endpoint} --timeout 30s -q; echo $?`;
       const script = `mount --bind fstab /etc/fstab && { ${save}; mount -t tmpfs share mnt; ${save}; }`;
       const { stdout, stderr } = await run("unshare", ["--mount", "sh", "-c", script, proaBinary()], { cwd });
@@ -94,3 +96,22 @@ test.skipIf(reason !== null)(`backup save fails while a file system of fstab is 
     }),
   ),
 );
+
+test("a repeated setting does not accept another directory, but a stop of the schedule does", () =>
+  inTempDirectory((directory) =>
+    withSingleNode(async ({ client: { admin } }) => {
+      const point = join(directory, "mnt");
+      mkdirSync(point);
+      const outcomeOf = async (): Promise<string> => {
+        await admin.changeSettings({ backup_to: point, backup_recipients: "none" });
+        await until(async () => (await admin.backupStatus()).state !== "pending");
+        return (await admin.backupStatus()).state;
+      };
+      expect(await outcomeOf()).toBe("ok");
+      renameSync(point, join(directory, "away"));
+      mkdirSync(point);
+      expect([await outcomeOf(), readdirSync(point)]).toEqual(["failing", []]);
+      await admin.changeSettings({ backup_to: "none" });
+      expect(await outcomeOf()).toBe("ok");
+    }),
+  ));

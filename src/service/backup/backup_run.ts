@@ -82,7 +82,7 @@ export class BackupRun {
     this.recordsRevision = node.records.revision;
     this.last = previous?.last ?? null;
     this.isTargetNew = !isSameSchedule && (this.last === null || dirname(this.last.address) !== resolve(schedule.to));
-    this.lastDirectory = isSameSchedule ? previous.directory : null;
+    this.lastDirectory = this.isTargetNew ? null : (previous?.directory ?? null);
     this.unpruned = isSameSchedule ? previous.unpruned : null;
     this.foreignUpTo = previous?.foreignUpTo ?? null;
     this.earlierFailures = isSameSchedule ? previous.failures : 0;

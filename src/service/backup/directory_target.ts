@@ -52,7 +52,7 @@ export class DirectoryTarget implements BackupTarget {
       // The last backup alone proves nothing: it may have been moved away, or each host may have its own directory.
       if (!hasLast && (mountPoint.length < last.mountPoint.length || (last.isOfThisHost && inode !== last.inode)))
         throw unusable(
-          "it is not the directory of the last backup. Mount its file system, or set backup_to again to accept it",
+          "it is not the directory of the last backup. Mount its file system, or accept it: set backup_to=none, and then this address again",
         );
       return { mountPoint, inode };
     });

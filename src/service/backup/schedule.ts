@@ -50,7 +50,7 @@ const resultShape = z.object({
   /** The number of consecutive runs that have left no file, and how long after its start the last one failed. */
   failures: z.number().default(0),
   durationMs: z.number().default(0),
-  /** Where `last` was written. Null for a bucket, and once `to` is set again. */
+  /** Where `last` was written. Null for a bucket, and once the schedule was stopped or has another address. */
   directory: z.object({ mountPoint: z.string(), inode: z.string() }).nullable().default(null),
   /** Why the target has backups that the retention does not apply to. */
   unpruned: z.string().nullable().default(null),

@@ -9,6 +9,8 @@ import { isS3Address, parseS3Address } from "./s3_address.ts";
 import {
   declinedRecord,
   isEncryptionDeclined,
+  resultIn,
+  resultRecord,
   type Schedule,
   scheduleIn,
   stoppedScheduleIn,
@@ -90,6 +92,10 @@ export const changeBackupSettings = operation<SettingValues>({
       const ifRevision = records.get(scheduleRecord)?.revision ?? 0;
       if (next !== null)
         changes.push({ name: scheduleRecord, value: JSON.stringify(isOn ? next : { stopped: next }), ifRevision });
+      // Only a stop accepts another directory at the same address, because a provisioning script repeats its settings.
+      const result = resultIn(records);
+      if (!isOn && result?.directory)
+        changes.push({ name: resultRecord, value: JSON.stringify({ ...result, directory: null }) });
       const isEncrypted = recipients !== undefined && recipients !== "none";
       if (isEncrypted || (recipients === "none" && records.get(recipientsRecord) !== null))
         changes.push({ name: recipientsRecord, value: isEncrypted ? recipients : null });
