@@ -116,3 +116,14 @@ test("with --no-atomic, a revert and its dry run leave out a changed key and exi
       expect(await proa(`${undo} --no-atomic ${flags}`)).toMatch(/not reverted: app\/b: .*exit 6$/s);
     expect(await proa("proa kv ls --values")).toBe("app/a\t1\napp/b\t3\n");
   }));
+
+test("the revert of a key looks past an apply that has only adopted its value, but not past a repeated put", () =>
+  withSingleNode(async ({ endpoint, client }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
+    await client.apply("a/", { workers: 8 });
+    await client.put("a/workers", "16");
+    await client.apply("a/", { workers: 16 });
+    for (const value of ["1", "2", "2"]) await client.put("b", value);
+    for (const key of ["a/workers", "b"]) await proa(`proa kv revert ${key}`);
+    expect([(await client.get("a/workers"))?.text, (await client.get("b"))?.text]).toEqual(["8", "2"]);
+  }));
