@@ -100,7 +100,7 @@ export function connect(options: ConnectOptions = {}): Client {
 
 /**
  * Connects to the cluster that the `proa` command would use. The order of precedence is `options`, the PROA_ variables,
- * the connection file in PROA_CONNECTION or the saved context, a running demo, and the default ports.
+ * the connection file in PROA_CONNECTION or the saved context, a node on the default ports, and a running demo.
  */
 export function connectFromEnv({ env = process.env, ...given }: EnvironmentOptions = {}): Client {
   const options = { ...optionsFromEnvironment(given, env), [isSpaceInherited]: given.space === undefined };

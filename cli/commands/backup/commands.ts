@@ -179,7 +179,8 @@ const status = command({
   path: ["backup", "status"],
   readsOnly: true,
   summary: "Show the backup schedule and the result of its last run",
-  description: "Schedule backups with proa cluster set backup_to=ADDRESS. To verify a file, use proa backup info.",
+  description:
+    "Schedule backups with proa cluster set backup_to=ADDRESS backup_recipients=PUBLIC_KEY. To verify a file, use proa backup info.",
   examples: [
     { command: "proa backup status", description: "the last backup and the last error" },
     { command: "proa backup status --json | jq .age_ms", description: "for a script" },

@@ -42,8 +42,9 @@ export async function showStatus(_request: unknown, context: Context): Promise<v
   };
   context.output.result(status, () => fieldLines(Object.entries(rows), 8));
   const purpose = state === "paused" ? "to resume backups, preferably at a new address: " : "to start backups: ";
+  const key = recipients.length > 0 || status.encryption_declined === true ? [] : ["backup_recipients=PUBLIC_KEY"];
   if (state === "off" || state === "paused")
-    noteCommand([purpose, proa`cluster set ${`backup_to=${to ?? "ADDRESS"}`}`], context);
+    noteCommand([purpose, proa`cluster set ${`backup_to=${to ?? "ADDRESS"}`} ${key}`], context);
 }
 
 /** A restored cluster inherits the record of the last run, whose node ids were those of the old cluster. */

@@ -67,7 +67,10 @@ export async function set(
     !("backup_to" in { ...changes, ...settings }) &&
     Object.keys(changes).some((name) => settingRows.get(name)?.field)
   )
-    noteCommand(["no backups are scheduled; to start them: ", proa`cluster set backup_to=ADDRESS`], context);
+    noteCommand(
+      ["no backups are scheduled; to start them: ", proa`cluster set backup_to=ADDRESS backup_recipients=PUBLIC_KEY`],
+      context,
+    );
   if ("backup_to" in changes && "backup_to" in settings)
     noteCommand(["the first backup starts now; see its result with ", proa`backup status`], context);
   const dependsOnNodes = (name: string): boolean => name === "replace_voter_after" || name.startsWith("history_");
