@@ -23,7 +23,7 @@ const harmless = {
   ...{ onConnectionChange: ignore, onLevelRaised: ignore, onRenewed: ignore, onWaiting: ignore },
   ...{ onChange: ignore, onInvalid: ignore, onUndoFailed: ignore, recipients: ["x"], recipient: "x" },
 };
-const state = { revision: 2, at: "1h" };
+const state = { revision: 2, at: "1h", modRevision: 2, prefix: true };
 const scope = {
   limit: 1,
   skip: 1,
@@ -103,8 +103,7 @@ function writesOf({ client, applied, kept, lock, registration }) {
       [],
       [
         ...named,
-        "revision",
-        "at",
+        ...Object.keys(state),
         "message",
         "lease",
         "space",
@@ -116,7 +115,11 @@ function writesOf({ client, applied, kept, lock, registration }) {
         "failOnHotfix",
       ],
     ],
-    "admin.createJoinToken": [(o) => admin.createJoinToken({}, o), [], [...named, "revision", "at", "lease", "space"]],
+    "admin.createJoinToken": [
+      (o) => admin.createJoinToken({}, o),
+      [],
+      [...named, ...Object.keys(state), "lease", "space"],
+    ],
     "admin.raiseLevel": ofCluster((o) => admin.raiseLevel(undefined, o)),
     "admin.createSpace": ofCluster((o) => admin.createSpace({ name: "s" }, o)),
     "admin.changeSpace": ofCluster((o) => admin.changeSpace("s", { quota_bytes: 0 }, o)),
@@ -359,6 +362,8 @@ test("a call rejects a field that it would have to ignore, names the remedy, and
       [() => client.put("a", "2", { message: 4711 }), "expected a string"],
       [() => client.update("a", () => "2", { message: {} }), "expected a string"],
       [() => client.put("a", "2", { revision }), "did you mean ifRevision?"],
+      [() => client.put("a", "2", { modRevision: revision }), "did you mean ifRevision?"],
+      [() => client.delete("a", { prefix: true }), "deleteRange"],
       [() => client.txn({ then: [{ put: "a", value: "2", revision }] }), '"revision"'],
       [() => client.admin.saveBackup(ignore, { recipients: ["age1"] }), "backup_recipients"],
       [() => connect({ dryRun: true }), "pass it to each call"],
