@@ -10,6 +10,12 @@ import type { Operation } from "./operation.ts";
 
 export type LastWriteOptions = CallOptions & Pick<ReadOptions, "revision">;
 
+/** The keys without a lease that a prefix has at `revision`. */
+export interface StoredKeys {
+  readonly revision: number;
+  readonly keys: readonly { readonly key: Uint8Array; readonly modRevision: number }[];
+}
+
 const concurrentQueriesMax = 1024;
 /** The usual size of a response. Bytes. */
 const responseBytes = 256;
@@ -17,17 +23,40 @@ const responseBytes = 256;
 const undoneWritesMax = 64;
 
 /**
- * The items whose keys were last written outside of a deployment, and differ from what the last deployment left. Rejects
- * with UPGRADE_NEEDED below the feature level.
+ * The items whose keys were last written outside of a deployment, and differ from what the last deployment left. A deployment
+ * that has written one of `stored` after a delete has left the deleted key missing, because it would otherwise have added the
+ * key. Rejects with UPGRADE_NEEDED below the feature level.
  */
-export function withHotfix<Item extends { readonly key: Uint8Array }>(
+export async function withHotfix<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
+  stored: StoredKeys,
   options: LastWriteOptions,
 ): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
-  return withLastWrite(store, items, options, async (write, key) => {
+  const found = await withLastWrite(store, items, options, async (write, key) => {
     return isUndeployed(write) && !(await isUndone(store, { key, write }, options));
   });
+  const oldestDelete = found.reduce(
+    (min, { write }) => (write.isDelete ? Math.min(min, write.modRevision) : min),
+    Infinity,
+  );
+  const newer = stored.keys.filter(({ modRevision }) => modRevision > oldestDelete);
+  const deployed = await deployedRevisions(store, { ...stored, keys: newer }, options);
+  const newest = [...deployed].reduce((max, revision) => Math.max(max, revision), 0);
+  return found.filter(({ write }) => !write.isDelete || write.modRevision > newest);
+}
+
+/** Those revisions of the keys that are deployments. Rejects as {@link withLastWrite} does. */
+export async function deployedRevisions(
+  store: OperationRunner,
+  { revision, keys }: StoredKeys,
+  options: CallOptions,
+): Promise<ReadonlySet<number>> {
+  // The mark belongs to a revision, so one key stands for all keys that were written with it.
+  const samples = [...new Map(keys.map((one) => [one.modRevision, one])).values()];
+  const isDeployment = ({ annotation }: LastWrite): boolean => annotation?.isDeployment === true;
+  const found = await withLastWrite(store, samples, { ...options, revision }, isDeployment);
+  return new Set(found.map(({ item }) => item.modRevision));
 }
 
 /** The items whose last write satisfies `isWanted`. Rejects with UPGRADE_NEEDED below the feature level. */
@@ -50,7 +79,7 @@ export async function withLastWrite<Item extends { readonly key: Uint8Array }>(
 }
 
 /** A key with a lease was never part of a deployment, so neither its expiry nor its delete counts. */
-export function isUndeployed({ modRevision, lease, annotation }: LastWrite): boolean {
+function isUndeployed({ modRevision, lease, annotation }: LastWrite): boolean {
   return modRevision !== 0 && lease === 0 && annotation?.isDeployment !== true;
 }
 

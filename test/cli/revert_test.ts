@@ -127,3 +127,21 @@ test("the revert of a key looks past an apply that has only adopted its value, b
     for (const key of ["a/workers", "b"]) await proa(`proa kv revert ${key}`);
     expect([(await client.get("a/workers"))?.text, (await client.get("b"))?.text]).toEqual(["8", "2"]);
   }));
+
+test("a refused revert names the other keys that the revert of the whole state would take back, but no value", () =>
+  withSingleNode(async ({ endpoint, client }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
+    for (const value of [1, 2]) await client.apply("app/", { host: value, workers: value, pw: "old", same: 1 });
+    for (const [name, value] of Object.entries({ workers: "24", pw: "s3cret", same: "1" }))
+      await client.put(`app/${name}`, value);
+    await client.put("app/web1", "up", { ttlMs: 600_000 });
+    const undo = "proa kv revert --prefix app/ --rev 2 --until 3";
+    const restore = `proa kv revert --prefix app/ --rev 2 ${targetFlags}`;
+    for (const flags of ["", "--dry-run", "--json", "-q"]) {
+      const refusal = await proa(`${undo} ${flags}`);
+      expect(refusal).toContain(`(it reverts app/pw and deletes app/web1): ${restore}`);
+      expect(refusal).not.toContain("s3cret");
+    }
+    await client.txn({ then: Array.from({ length: 30 }, (_, at) => ({ put: `app/k${10 + at}`, value: "" })) });
+    expect(await proa(undo)).toMatch(/reverts app\/pw and deletes app\/k10, .*app\/k19 and 21 more; --dry-run lists/);
+  }));

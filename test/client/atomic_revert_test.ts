@@ -118,6 +118,9 @@ test("an undo without options rejects after a later write, and names the revert 
     expect(error).toMatchObject({ code: "PRECONDITION_FAILED", applied: "no" });
     expect(error.hint).toContain(`proa kv revert --prefix app/ --rev ${revision} --space default`);
     expect(await contentsOf(client)).toBe("a=new b=hotfix");
+    expect(error.hint).not.toContain("other keys");
+    await client.put("app/c", "hotfix");
+    expect((await rejection(applied.undo())).hint).toContain("other keys (it deletes app/c): proa kv revert");
     expect(await applied.undo({ atomic: false })).toEqual({ skipped: ["b"] });
   }));
 

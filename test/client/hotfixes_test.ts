@@ -72,6 +72,29 @@ test("a hotfix that was undone blocks nothing, while the history has the deploym
     expect(namesOf((await view.apply(next, guarded)).conflicts)).toEqual(["put changed", "put deleted"]);
   }));
 
+test("a delete stops being a hotfix after a deployment without the key, also for the undo of the next deployment", () =>
+  withSingleNode(async ({ client }) => {
+    await client.apply("app/", { host: 1, cache: 1 });
+    await client.delete("app/cache");
+    await client.put("app/host", "2"); // a newer write that is no deployment
+    await client.apply("other/", { host: 1 });
+    expect((await rejection(client.apply("app/", { host: 2, cache: 2 }))).reason).toBe("hotfix");
+    await client.apply("app/", { host: 2 });
+    const applied = await client.apply("app/", { host: 3, cache: 2 });
+    expect(applied).toMatchObject({ added: ["cache"], hotfixes: [] });
+    await applied.undo({ asDeployment: true });
+    expect((await client.apply("app/", { host: 4, cache: 3 })).hotfixes).toEqual([]);
+  }));
+
+test("a delete between a deployment and its undo remains a hotfix", () =>
+  withSingleNode(async ({ client }) => {
+    await client.apply("app/", { host: 1, cache: 1 });
+    const applied = await client.apply("app/", { host: 2, cache: 1 });
+    await client.delete("app/cache");
+    await applied.undo({ asDeployment: true });
+    expect(namesOf((await client.apply("app/", { host: 1, cache: 1 }, guarded)).conflicts)).toEqual(["delete cache"]);
+  }));
+
 test("a key that is put back to the value of an older deployment is a hotfix", () =>
   withSingleNode(async ({ client }) => {
     for (const pool of [1, 2]) await client.apply("app/", { pool });

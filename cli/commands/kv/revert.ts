@@ -83,14 +83,15 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
     const end = request.until === undefined ? "" : `, for the changes up to ${pointText(span.until, span.until_time)}`;
     output.note(`${request.dryRun ? "would revert" : "reverting"} to ${pointText(span.from, span.from_time)}${end}`);
   }
-  const annotation = { message: request.message, deployedRevision: request.asDeployment ? span.from : undefined };
+  const deployed = request.asDeployment ? { selection, revision: span.from } : undefined;
+  const annotation = { message: request.message, deployed };
   // A dry run and a revert without changes must fail too.
   if (request.message !== undefined || request.asDeployment) await requireAnnotations(client, selection.start, {});
   const sent = new SentWrites();
   const store = revertStoreOf(client, {}, annotation, sent);
   const changes = differences(client, selection, span, { leases: true });
   const refusalOf = (obstacles: readonly RevertObstacle[]): Promise<ProaError> =>
-    reportObstacles(obstacles, { client, request, span, writeOptions: writeOptions(request) }, output);
+    reportObstacles(obstacles, { client, request, selection, span, writeOptions: writeOptions(request) }, output);
   const spanOptions = ["--rev", span.from, "--until", span.until, ...writeOptions(request)];
   const withSizeHint = (error: unknown): never => {
     if (!(error instanceof ProaError) || error.code !== "TOO_LARGE") throw error;

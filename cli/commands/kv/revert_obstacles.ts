@@ -6,6 +6,8 @@ import { writeJson, writeText } from "./writers.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { KeyVersion } from "../../../src/client/keys/operations.ts";
 import type { RevertObstacle } from "../../../src/client/keys/revert.ts";
+import type { Selection } from "../../../src/client/keys/selection.ts";
+import { wholeStateText } from "../../../src/client/keys/whole_state.ts";
 import { type HintPart, nullIfFailed, ProaError } from "../../../src/lib/errors.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 
@@ -13,6 +15,7 @@ import { jsonBytes } from "../../../src/lib/key_text.ts";
 interface RejectedRevert {
   readonly client: Client;
   readonly request: TypedKeys & { readonly dryRun: boolean };
+  readonly selection: Selection;
   /** The options that a suggested revert repeats. */
   readonly writeOptions: readonly string[];
   /** All of its fields appear in the JSON. */
@@ -50,7 +53,7 @@ export async function reportObstacles(
   if (output.mode !== "table") out(jsonLine({ dry_run: request.dryRun || undefined, ...span, obstacles: listed }));
   const subject = obstacles.length === 1 ? "1 key" : `${obstacles.length} keys`;
   return new ProaError("PRECONDITION_FAILED", `Cannot revert atomically: ${subject} cannot be reverted`, {
-    hint: ["nothing was changed; ", ...remedyOf(obstacles, rejected)],
+    hint: ["nothing was changed; ", ...(await remedyOf(obstacles, rejected))],
     applied: "no",
   });
 }
@@ -75,12 +78,12 @@ function describeWrite({ item, author = null, timeMs = null, ...version }: KeyVe
   return { text: `it ${writeText(write)}`, json: writeJson(write) };
 }
 
-function remedyOf(obstacles: readonly RevertObstacle[], rejected: RejectedRevert): readonly HintPart[] {
-  const { request, span, writeOptions } = rejected;
+async function remedyOf(obstacles: readonly RevertObstacle[], rejected: RejectedRevert): Promise<readonly HintPart[]> {
+  const { client, request, selection, span, writeOptions } = rejected;
   const revert = (...options: readonly (string | number)[]) =>
     kvCommand("revert", request, ["--rev", span.from, ...options, ...writeOptions]);
   return obstacles.some(({ outcome }) => outcome === "conflict")
-    ? ["to restore the whole earlier state, which also takes back the later changes: ", revert()]
+    ? [await wholeStateText(client, { selection, ...span }), revert()]
     : ["to revert only the other keys: ", revert("--until", span.until, "--no-atomic")];
 }
 

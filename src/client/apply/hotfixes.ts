@@ -4,17 +4,17 @@
  */
 import { keyText } from "../../wire/mod.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
-import { isUndeployed, type LastWriteOptions, withHotfix, withLastWrite } from "../last_write.ts";
+import { deployedRevisions, type LastWriteOptions, withHotfix } from "../last_write.ts";
 import type { Conflict } from "./conflicts.ts";
-import type { Plan, PlannedKey, WantedKeys } from "./plan.ts";
+import { managedKeysOf, type Plan, type PlannedKey, type WantedKeys } from "./plan.ts";
 
 /** The hotfixes that the changes of `plan` would take back, in key order. Rejects as {@link withHotfix} does. */
 export async function hotfixesIn(
   store: OperationRunner,
-  { changes }: Plan,
+  plan: Plan,
   options: LastWriteOptions,
 ): Promise<readonly Conflict<Uint8Array>[]> {
-  const found = await withHotfix(store, changes, options);
+  const found = await withHotfix(store, plan.changes, { revision: plan.revision, keys: managedKeysOf(plan) }, options);
   return found.map(({ item: { key }, write: { isDelete, modRevision, author, second, annotation } }) => ({
     key,
     kind: isDelete ? "delete" : "put",
@@ -40,9 +40,6 @@ export async function adoptableIn(
     const put = planned.fate === "unchanged" ? puts.get(keyText(planned.key)) : undefined;
     return put === undefined ? [] : { ...planned, put };
   });
-  // The mark belongs to a revision, so one key stands for all keys that were written with it.
-  const samples = [...new Map(unchanged.map((planned) => [planned.modRevision, planned])).values()];
-  const found = await withLastWrite(store, samples, { ...options, revision: plan.revision }, isUndeployed);
-  const revisions = new Set(found.map(({ item }) => item.modRevision));
-  return unchanged.filter(({ modRevision }) => revisions.has(modRevision));
+  const deployed = await deployedRevisions(store, { revision: plan.revision, keys: unchanged }, options);
+  return unchanged.filter(({ modRevision }) => !deployed.has(modRevision));
 }

@@ -95,6 +95,11 @@ export async function planApply(
   return plan;
 }
 
+/** The stored keys that an input can change or delete. */
+export function managedKeysOf({ keys }: Plan): readonly PlannedKey[] {
+  return keys.filter(({ fate }) => fate === "changed" || fate === "unchanged" || fate === "deleted");
+}
+
 /** Whether an apply writes or deletes such a key. */
 export function isManaged(item: Pick<KeyValue, "key" | "lease">): boolean {
   return !isProtected("apply", item);

@@ -6,7 +6,8 @@ import type { CallOptions, MessageOptions } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { differences, revert, revertAtomically, type RevertObstacle } from "../keys/revert.ts";
-import { type RevertClient, revertStoreOf } from "../keys/revert_store.ts";
+import { readerOf, revertStoreOf } from "../keys/revert_store.ts";
+import { type WholeStateClient, wholeStateText } from "../keys/whole_state.ts";
 import { NotAppliedError, outcomeError, UnknownOutcomeError } from "../outcomes.ts";
 import { SentWrites } from "../sent_writes.ts";
 
@@ -22,7 +23,7 @@ export interface UndoOptions extends CallOptions, MessageOptions {
   readonly asDeployment?: boolean | undefined;
 }
 
-export type UndoClient = RevertClient & Pick<KeyStore, "checkOptions" | "scan"> & { readonly space: string };
+export type UndoClient = WholeStateClient & Pick<KeyStore, "checkOptions"> & { readonly space: string };
 
 /** Returns the keys that it has skipped, and the number of revisions that it has taken. */
 export async function undoRevision(
@@ -32,18 +33,16 @@ export async function undoRevision(
 ): Promise<{ readonly skipped: readonly Uint8Array[]; readonly revisions: number }> {
   client.checkOptions("undo", options);
   const limits = new HistoryPin().add({ timeoutMs: options.timeoutMs, signal: options.signal });
-  const reader: Pick<KeyStore, "scan"> = {
-    scan: (selection, read) => client.scan(selection, { ...read, ...limits }),
-  };
-  const changes = differences(reader, { prefix }, { from: revision - 1, until: revision });
+  const span = { from: revision - 1, until: revision };
+  const changes = differences(readerOf(client, limits), { prefix }, span);
   const annotation = {
     message: options.message,
-    deployedRevision: options.asDeployment === true ? revision - 1 : undefined,
+    deployed: options.asDeployment === true ? { selection: { prefix }, revision: span.from } : undefined,
   };
   const sent = new SentWrites();
   const store = revertStoreOf(client, limits, annotation, sent);
   const atomic = options.atomic !== false ? await revertAtomically(store, changes) : null;
-  if (atomic?.ok === false) throw obstacleError(atomic.obstacles, { prefix, from: revision - 1, space: client.space });
+  if (atomic?.ok === false) throw await obstacleError(client, atomic.obstacles, { prefix, ...span }, limits);
   const skipped: Uint8Array[] = [];
   const revisions = new Set<number>();
   try {
@@ -68,17 +67,19 @@ function partialUndoError(error: unknown, { signal }: UndoOptions): unknown {
 
 const namedKeysMax = 3;
 
-function obstacleError(
+async function obstacleError(
+  client: UndoClient,
   obstacles: readonly RevertObstacle[],
-  { prefix, from, space }: { readonly prefix: string; readonly from: number; readonly space: string },
-): NotAppliedError {
+  { prefix, from, until }: { readonly prefix: string; readonly from: number; readonly until: number },
+  limits: CallOptions,
+): Promise<NotAppliedError> {
   const names = obstacles.slice(0, namedKeysMax).map(({ key }) => displayKey(key));
   const more = obstacles.length > namedKeysMax ? ` and ${obstacles.length - namedKeysMax} more` : "";
   const problem = `${names.join(", ")}${more} cannot be reverted`;
   const keys = [...optionWords("prefix", prefix), ...(prefix === "" ? ["--allow-empty-prefix"] : [])];
-  const restore = proa`kv revert ${keys} --rev ${from} --space ${space}`;
+  const restore = proa`kv revert ${keys} --rev ${from} --space ${client.space}`;
   const remedy = obstacles.some(({ outcome }) => outcome === "conflict")
-    ? ["to restore the whole earlier state, which also takes back the later changes: ", restore]
+    ? [await wholeStateText(client, { selection: { prefix }, from, until }, limits), restore]
     : ["atomic: false reverts the other keys"];
   return new NotAppliedError("PRECONDITION_FAILED", `Cannot undo atomically: ${problem}`, {
     hint: ["nothing was changed; ", ...remedy],

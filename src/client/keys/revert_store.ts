@@ -1,22 +1,24 @@
 /** The reads and writes of a revert through the client library. */
+import { keyText } from "../../wire/mod.ts";
 import { type AnnotationOptions, asDeployment } from "../annotations.ts";
 import type { CallOptions, MessageOptions, OperationRunner, SizeOptions } from "../calls.ts";
-import { withHotfix } from "../last_write.ts";
+import { type StoredKeys, withHotfix } from "../last_write.ts";
 import { leaseQueryOperation } from "../leases/operations.ts";
 import { SentWrites } from "../sent_writes.ts";
 import type { KeyStore } from "./key_store.ts";
 import type { RevertStore } from "./revert.ts";
+import type { Selection } from "./selection.ts";
 import type { Txn, TxnOutcome } from "./txn.ts";
 
 /** The calls of a client that a revert makes. */
-export interface RevertClient extends Pick<KeyStore, "get" | "put">, OperationRunner {
+export interface RevertClient extends Pick<KeyStore, "get" | "put" | "scan">, OperationRunner {
   txn(txn: Txn, options: CallOptions & SizeOptions): Promise<TxnOutcome>;
 }
 
 /** What a revert records with its revisions. */
 export interface RevertAnnotation extends MessageOptions {
-  /** Set if the revert is part of a deployment: the revision whose state it restores. */
-  readonly deployedRevision?: number | undefined;
+  /** Set if the revert is part of a deployment: its keys, and the revision whose state it restores. */
+  readonly deployed?: { readonly selection: Selection; readonly revision: number } | undefined;
 }
 
 const concurrentQueriesMax = 128;
@@ -25,17 +27,20 @@ const concurrentQueriesMax = 128;
 export function revertStoreOf(
   client: RevertClient,
   limits: CallOptions = {},
-  { message, deployedRevision }: RevertAnnotation = {},
+  { message, deployed }: RevertAnnotation = {},
   sent = new SentWrites(),
 ): RevertStore {
   // A query for none of the lease's keys needs no permission.
   const hasEnded = async (id: number): Promise<boolean> =>
     (await client.run(leaseQueryOperation({ id, start: new Uint8Array(), limit: 0 }), limits)).lease === null;
+  let stored: Promise<StoredKeys | null> | undefined;
   // A restored hotfix must remain a hotfix, or the next apply would take it back unseen.
   const annotationFor = async (keys: readonly Uint8Array[]): Promise<AnnotationOptions> => {
-    if (deployedRevision === undefined) return { message };
+    if (deployed === undefined) return { message };
+    const earlier = await (stored ??= keysUnlessDeleted(client, deployed, limits));
+    if (earlier === null) return { message, [asDeployment]: false };
     const restored = keys.map((key) => ({ key }));
-    const hotfixes = await withHotfix(client, restored, { ...limits, revision: deployedRevision });
+    const hotfixes = await withHotfix(client, restored, earlier, { ...limits, revision: deployed.revision });
     return { message, [asDeployment]: hotfixes.length === 0 };
   };
   return {
@@ -58,4 +63,28 @@ export function revertStoreOf(
       return ended;
     },
   };
+}
+
+/** The scans of `client`, with `limits` for each request. */
+export function readerOf(client: RevertClient, limits: CallOptions): Pick<KeyStore, "scan"> {
+  return { scan: (selection, read) => client.scan(selection, { ...read, ...limits }) };
+}
+
+/**
+ * The keys at `revision`. Null if a hotfix has deleted one of them since: the mark of a deployment would accept that delete,
+ * although no input has omitted the key.
+ */
+async function keysUnlessDeleted(
+  client: RevertClient,
+  { selection, revision }: NonNullable<RevertAnnotation["deployed"]>,
+  limits: CallOptions,
+): Promise<StoredKeys | null> {
+  const read = { ...limits, keysOnly: true };
+  const keys: StoredKeys["keys"][number][] = [];
+  for await (const item of client.scan(selection, { ...read, revision })) if (item.lease === 0) keys.push(item);
+  const current = new Set<string>();
+  for await (const { key } of client.scan(selection, read)) current.add(keyText(key));
+  const missing = keys.filter(({ key }) => !current.has(keyText(key)));
+  const stored = { revision, keys };
+  return (await withHotfix(client, missing, stored, limits)).length > 0 ? null : stored;
 }

@@ -14,7 +14,7 @@ import { isIn, type KeySpan, type SimpleCommand, spanOf } from "../../workload/o
 import { compareValues, type NamedValue, namedValue, valueBytes } from "../../workload/versions.ts";
 import type { Draws } from "./draws.ts";
 import { expectCommand } from "./expectations.ts";
-import { listsOneOfEach, possibleHotfixes, writeOf } from "./hotfix_model.ts";
+import { listsOneOfEach, newestDeployment, possibleHotfixes, writeOf } from "./hotfix_model.ts";
 import { annotationOptionsOf, callsOf, type LibraryCall, nameIn, textOf } from "./library_calls.ts";
 import { newRequestId } from "./request_ids.ts";
 import { drawUndo } from "./undo_calls.ts";
@@ -62,7 +62,10 @@ export function drawApply(
   } = {},
 ): LibraryCall {
   const failOnHotfix = draw.chance(0.2) ? undefined : draw.chance(0.4);
-  const wanted = drawWanted(draw, keys, { keepsAll, takesOverHotfixes: failOnHotfix !== false && draw.chance(0.6) });
+  const wanted = drawWanted(draw, span, keys, {
+    keepsAll,
+    takesOverHotfixes: failOnHotfix !== false && draw.chance(0.6),
+  });
   const options = {
     dryRun,
     requestId: hasId && !draw.session.cluster.haveFaultsEnded ? newRequestId(draw.session) : undefined,
@@ -123,16 +126,17 @@ function checkRepeat(first: ApplyResult, second: ApplyResult | ApplyConflict | P
 /** With `takesOverHotfixes`, each key that a hotfix has left keeps its state, if an apply can express that state. */
 function drawWanted(
   draw: Draws,
+  span: KeySpan,
   keys: readonly string[],
   { keepsAll, takesOverHotfixes }: { readonly keepsAll: boolean; readonly takesOverHotfixes: boolean },
 ): ReadonlyMap<string, NamedValue> {
   const { store } = draw;
+  const now = { first: store, last: store, newestDeployed: newestDeployment(store, span) };
   const wanted = new Map<string, NamedValue>();
   for (const key of keys) {
     const stored = store.keys.get(key);
     if (stored !== undefined && stored.lease !== 0 && !draw.chance(0.2)) continue; // such a key fails the apply
-    const isTakenOver =
-      keepsAll || (takesOverHotfixes && !possibleHotfixes(key, { first: store, last: store }).includes(null));
+    const isTakenOver = keepsAll || (takesOverHotfixes && !possibleHotfixes(key, now).includes(null));
     if (isTakenOver ? stored === undefined : !draw.chance(0.7)) continue;
     const isKept = stored !== undefined && utf8Text(valueBytes(stored)) !== null && (isTakenOver || draw.chance(0.6));
     wanted.set(key, isKept ? stored : namedValue(keyBytes(String(1000 + (draw.mix.count++ % 9000)))));
@@ -187,10 +191,11 @@ function expectApply(store: ReferenceStore, next: ReferenceStore, apply: Apply):
   const changes = plan.filter(({ fate }) => fate !== "unchanged");
   // An apply that writes nothing reports the revision of its plan, and reads the last writes after that revision.
   const endsWithPlan = result?.revision === store.revision;
+  const newestDeployed = newestDeployment(store, span);
   const hotfixesOf = ({ key, fate }: PlannedKey): readonly (Change | null)[] => {
-    if (endsWithPlan) return possibleHotfixes(key, { first: store, last: draw.reference.store });
+    if (endsWithPlan) return possibleHotfixes(key, { first: store, last: draw.reference.store, newestDeployed });
     // The transaction proves that a stored key has not changed. A missing key can have come and gone.
-    return possibleHotfixes(key, { first: fate === "added" ? draw.store : store, last: store });
+    return possibleHotfixes(key, { first: fate === "added" ? draw.store : store, last: store, newestDeployed });
   };
   const isHotfix = (planned: PlannedKey): boolean => !hotfixesOf(planned).includes(null);
   const reports = changes.map((planned) => hotfixesOf(planned).map((change) => change && reportOf(apply, change)));

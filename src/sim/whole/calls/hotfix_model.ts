@@ -3,6 +3,7 @@ import { matches } from "../../checks/matches.ts";
 import type { RecordedTimes } from "../../checks/recorded_times.ts";
 import type { Change } from "../../model/reference_history.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
+import { isIn, type KeySpan } from "../../workload/operations.ts";
 import { compareValues } from "../../workload/versions.ts";
 import { messageOf } from "./expectations.ts";
 
@@ -12,12 +13,14 @@ export interface ReadInterval {
   readonly last: ReferenceStore;
   /** The revision of the read. Default: the current revision. */
   readonly until?: number;
+  /** See {@link newestDeployment}. */
+  readonly newestDeployed: number;
 }
 
 /** What a read of `key` may find: each hotfix, and null for a write that is no hotfix, or for no write. */
 export function possibleHotfixes(
   key: string,
-  { first, last, until = Infinity }: ReadInterval,
+  { first, last, until = Infinity, newestDeployed }: ReadInterval,
 ): readonly (Change | null)[] {
   const changes = last.changesAfter(0).filter((change) => change.key === key && change.revision <= until);
   const initial = changes.findLast(({ revision }) => revision <= first.revision);
@@ -25,6 +28,7 @@ export function possibleHotfixes(
   return [initial, ...later].flatMap((change) => {
     if (change === undefined || change.annotation?.isDeployment === true) return [null];
     if ((change.version ?? change.previous)?.lease !== 0) return [null];
+    if (change.version === null && change.revision < newestDeployed) return [null];
     // A compaction erases a delete.
     if (change.version === null && change.revision <= first.compactedRevision) return [null];
     const history = changes.filter(({ revision }) => revision <= change.revision);
@@ -36,6 +40,16 @@ export function possibleHotfixes(
     // The history may end before the deployment, or at an erased delete.
     return isUndone || change.version === null ? [change, null] : [change];
   });
+}
+
+/** The newest deployment among the keys that `span` has at `revision`, or 0. It has accepted every older delete. */
+export function newestDeployment(store: ReferenceStore, span: KeySpan, revision = store.revision): number {
+  const changes = store.changesAfter(0).filter((change) => isIn(change.key, span) && change.revision <= revision);
+  const latest = [...new Map(changes.map((change) => [change.key, change])).values()];
+  const deployed = latest.filter(
+    ({ version, annotation }) => version?.lease === 0 && annotation?.isDeployment === true,
+  );
+  return Math.max(0, ...deployed.map((change) => change.revision));
 }
 
 /** The apply looks this far back for the last deployment. */

@@ -5,10 +5,10 @@ import { annotationOf } from "../../../wire/mod.ts";
 import type { Change } from "../../model/reference_history.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { drawMessage } from "../../workload/annotations.ts";
-import type { SimpleCommand } from "../../workload/operations.ts";
+import { isIn, type KeySpan, type SimpleCommand } from "../../workload/operations.ts";
 import { compareValues, type KeyVersion } from "../../workload/versions.ts";
 import type { Draws } from "./draws.ts";
-import { listsOneOfEach, possibleHotfixes } from "./hotfix_model.ts";
+import { listsOneOfEach, newestDeployment, possibleHotfixes } from "./hotfix_model.ts";
 import { type LibraryCall, nameIn } from "./library_calls.ts";
 
 /** Undoes the last apply of the session, sometimes for the second time. Null if the session has no such apply. */
@@ -57,7 +57,8 @@ export function drawUndo(draw: Draws): LibraryCall | null {
       const others = changes.filter((change) => !written.includes(change));
       if (isAtomic && others.some(({ key, previous }) => !hasValueOf(previous, store.keys.get(key) ?? null)))
         return { error: "PRECONDITION_FAILED" };
-      const isDeployment = options.asDeployment && restoresNoHotfix(draw, written, store, next);
+      const isDeployment =
+        options.asDeployment && restoresNoHotfix(draw, { span, revision: result.revision, written }, store, next);
       const annotation = annotationOf(options.message, isDeployment) ?? undefined;
       store.execute({ kind: "txn", conditions: [], then: written.map(revertOf), else: [], annotation });
       if (isAtomic) return { skipped: [], revisions: undefined };
@@ -78,18 +79,26 @@ function mayBeSkipped(draw: Draws, { key }: Change, store: ReferenceStore, next:
   return store.changesAfter(draw.store.revision).some(isOfKey) && !next.changesAfter(store.revision).some(isOfKey);
 }
 
-/** A compaction during the call may erase a delete that was a hotfix. The next revision shows whether the undo saw it. */
+/**
+ * A compaction during the call may erase a delete that was a hotfix. A delete after the apply withholds the mark too, if the
+ * undo reads it as a hotfix. The next revision shows what the undo saw.
+ */
 function restoresNoHotfix(
   draw: Draws,
-  written: readonly Change[],
+  {
+    span,
+    revision,
+    written,
+  }: { readonly span: KeySpan; readonly revision: number; readonly written: readonly Change[] },
   store: ReferenceStore,
   next: ReferenceStore,
 ): boolean {
-  const restored = written.map(({ key, revision }) =>
-    possibleHotfixes(key, { first: draw.store, last: store, until: revision - 1 }),
-  );
+  const until = revision - 1;
+  const interval = { first: draw.store, last: store, until, newestDeployed: newestDeployment(store, span, until) };
+  const restored = written.map(({ key }) => possibleHotfixes(key, interval));
   if (restored.some((hotfixes) => !hotfixes.includes(null))) return false;
-  const isCertain = restored.flat().every((hotfix) => hotfix === null);
+  const hasLaterDelete = store.changesAfter(revision).some(({ key, version }) => version === null && isIn(key, span));
+  const isCertain = !hasLaterDelete && restored.flat().every((hotfix) => hotfix === null);
   return isCertain || next.changesAfter(store.revision)[0]?.annotation?.isDeployment === true;
 }
 
