@@ -164,7 +164,7 @@ function envLine(item: ExportItem): string {
   const [name, text] = [nameOf(item), textOf(item)];
   if (!envName.test(name)) throw cannotExport(item, `${JSON.stringify(name)} is not a variable name`);
   if (/\0|\n\ufeff/.test(text)) throw cannotExport(item, "a .env file cannot hold a NUL byte or a byte order mark");
-  if (/^[\w@%+=:,./-]*$/.test(text) && !text.startsWith("-") && !/^sep$/i.test(name)) return `${name}=${text}\n`;
+  if (/^[\w@%+=:,./-]+$/.test(text) && !text.startsWith("-") && !/^sep$/i.test(name)) return `${name}=${text}\n`;
   if (!/['\r]/.test(text)) return `${name}='${text}'\n`;
   const escaped = text.replace(/["\\$`]/g, "\\$&").replaceAll("\r", "\\r");
   if (windowsPath.test(escaped)) throw cannotExport(item, "its escaped value would be read as a Windows path");

@@ -87,7 +87,8 @@ export class EnvReader {
     if (open.quote === "") {
       const value = withoutComment(text.replaceAll("\\\n", ""), line);
       for (const note of notesOfUnquoted(open.skipped + text, value)) this.notes.add(note, line);
-      return pairOf({ key: name, value }, line);
+      const pair = pairOf({ key: name, value }, line);
+      return value === "" ? { ...pair, isBlank: true } : pair;
     }
     const end = closingQuote(text, open.quote);
     const content = text.slice(1, end);

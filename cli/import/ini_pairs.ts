@@ -18,6 +18,8 @@ export interface IniEntry {
   readonly line: number;
   readonly value: string;
   readonly isQuoted: boolean;
+  /** Whether nothing follows the delimiter. A name without a delimiter is not blank. */
+  readonly isBlank: boolean;
 }
 
 export interface IniDocument extends FlatDocument {
@@ -49,18 +51,22 @@ export function readIni(text: string, file = "-"): IniDocument {
   const reader = new IniReader(text.split("\n"), !ignoresIndentation.test(file));
   const entries = [...reader.entries()];
   checkExpandedBytes(entries.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0));
-  const groups = new Map<string, { readonly line: number; readonly values: string[]; isList: boolean }>();
-  for (const { key, line, value } of entries) {
+  const groups = new Map<
+    string,
+    { readonly line: number; readonly values: string[]; readonly isBlank: boolean; isList: boolean }
+  >();
+  for (const { key, line, value, isBlank } of entries) {
     const name = key.replace(/\[\]$/, ""); // an element of a PHP array
-    const group = groups.get(name) ?? { line, values: [], isList: name !== key };
+    const group = groups.get(name) ?? { line, values: [], isBlank, isList: name !== key };
     groups.set(name, group);
     if (group.values.push(value) === 1 || group.isList) continue;
     group.isList = true;
     reader.notes.add("repeated", line);
   }
-  const pairs = [...groups].map(([key, { line, values, isList }]) =>
-    pairOf({ key, value: isList ? JSON.stringify(values) : values[0] }, line),
-  );
+  const pairs = [...groups].map(([key, { line, values, isBlank, isList }]) => {
+    const pair = pairOf({ key, value: isList ? JSON.stringify(values) : values[0] }, line);
+    return isBlank && !isList ? { ...pair, isBlank } : pair;
+  });
   const hasOtherSections = entries.some(({ key }) => !key.startsWith("DEFAULT/"));
   for (const { key, line, value, isQuoted } of entries) {
     if (isQuoted) reader.notes.add("quotes", line);
@@ -96,7 +102,7 @@ class IniReader {
       }
       const [name, rest] = splitEntry(text, line);
       const value = rest === null ? { value: "", isQuoted: false } : this.readValue(rest, indentOf(raw));
-      yield { key: prefix + name, line, ...value };
+      yield { key: prefix + name, line, ...value, isBlank: rest !== null && value.value === "" && !value.isQuoted };
     }
   }
 

@@ -14,6 +14,8 @@ export interface Pair {
   readonly dropped: "lease" | "flags" | "lock" | "leased_key" | null;
   /** Set if the value `{}` stands for a mapping without members, which merges with the mapping of another layer. */
   readonly isEmptyMapping?: boolean;
+  /** Set if the value is empty without quotes, as an unset variable leaves it in a template. */
+  readonly isBlank?: boolean;
 }
 
 /** Evidence in the input that it lacks keys or values of the store that it comes from. */

@@ -32,6 +32,8 @@ const headBytes = 64 * 1024;
 export interface SourceOptions extends ColumnNames, DocumentOptions {
   /** Makes a key of each nested value in JSON settings. Unlike `flatten`, it still recognizes records and dumps. */
   readonly splitsObjects?: boolean;
+  /** Rejects an input of only white space, which is the output of a program that has failed. */
+  readonly needsContent?: boolean;
 }
 
 const yamlStart = /^\s*(?:---|%YAML|(?:[\p{L}\d_./$-]+|"[^"]*"|'[^']*'):(?:\s|$))/u;
@@ -45,6 +47,7 @@ export async function sourceOf(
   const { file = "-", flatten = false } = options;
   const { head, all } = await peekHead(chunks);
   const text = new TextDecoder().decode(head);
+  if (options.needsContent === true && head.length < headBytes && text.trim() === "") throw emptyInputError();
   const lines = text.split(/[\r\n]+/).filter((line) => !/^\s*(?:#|$)/.test(line));
   const [first = ""] = lines;
   if (first.startsWith("```")) throw badLine(1, "the input is in a Markdown code fence", "remove the lines with ```");
@@ -75,6 +78,11 @@ export async function sourceOf(
   throw from !== null || isTable || options.keyColumn !== undefined
     ? noKeyColumnError({ first, line }, from, options)
     : unknownFormatError({ first, line });
+}
+
+export function emptyInputError(): ProaError {
+  const hint = "check the file or the command that produces it; add --allow-empty-input if that is intended";
+  return badLine(0, "the input is empty", hint);
 }
 
 async function documentSource(

@@ -55,6 +55,12 @@ export function flatten(document: unknown, lines: DocumentLines): FlatDocument {
     if (seen.has(key)) throw badLine(lines.lineOf(key), `two entries give the key ${JSON.stringify(key)}`);
     seen.add(key);
     addPath(paths, leaf);
+    if (Array.isArray(value) && hasBlank(value, 0))
+      throw badLine(
+        lines.lineOf(key),
+        `the list ${JSON.stringify(key)} has a blank value`,
+        "give the value, or write null",
+      );
     if (value === blank) blanks.push(key);
     if (value === null || value === blank) result.nulls.push(key);
     else {
@@ -66,6 +72,11 @@ export function flatten(document: unknown, lines: DocumentLines): FlatDocument {
 }
 
 const nesting: Nesting = { prefix: "", membersOf: ({ value, depth }) => membersOf(value, depth) };
+
+function hasBlank(value: unknown, depth: number): boolean {
+  const members = membersOf(value, depth)?.map(([, member]) => member) ?? value;
+  return Array.isArray(members) ? members.some((member) => hasBlank(member, depth + 1)) : value === blank;
+}
 
 function leafFields(key: string, value: unknown): Readonly<Record<string, unknown>> {
   return value instanceof Uint8Array

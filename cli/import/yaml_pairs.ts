@@ -192,10 +192,17 @@ function keepLiterals(document: Document, lineAt: (offset?: number) => number): 
             "put quotes around a value that begins with {{",
           );
         if (typeof key.value === "symbol") continue; // the merge key, <<
+        // Such a name is usually the rest of a value with a comma, so it may be a secret.
+        if (map.flow === true && item.value === null)
+          throw badLine(
+            lineAt(key.range?.[0]),
+            'an entry inside { } lacks ": "',
+            "put a space after its colon, or single quotes around a value with a comma",
+          );
         if (names.has(key.source))
           throw badLine(lineAt(key.range?.[0]), `the name ${JSON.stringify(key.source)} appears twice`);
         names.add(key.source);
-        item.value ??= new Scalar(null); // {name} has no node for its value
+        item.value ??= new Scalar(null); // "? name" has no node for its value
       }
     },
     Scalar(position, scalar) {

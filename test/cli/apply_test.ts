@@ -159,6 +159,17 @@ test("a key with a lease or a false if_rev fails an apply", () =>
     expect(await node.client.revision()).toBe(3);
   }));
 
+test("the plan over a key with a lease counts that key, and advises a put without the TTL", () =>
+  withCommands(async ({ node, proa }) => {
+    await node.client.apply("app/", { workers: 8 });
+    await node.client.put("app/workers", "16", { ttlMs: 600_000 });
+    const plan = await proa("proa kv apply - --prefix app/ --dry-run", "workers: 8\n");
+    expect(plan).toContain("would add 0, change 0, delete 0, cannot write 1 rev=3\n");
+    const hint = "put these keys again without a TTL, or remove them from the input";
+    expect(plan).toContain(hint);
+    expect(await node.client.apply("app/", { workers: 8 }).catch((error) => error.hint)).toBe(hint);
+  }));
+
 test("a false if_rev fails an import, unless the key has the value", () =>
   withCommands(async ({ node, proa }) => {
     await node.client.put("app/a", "1");
@@ -208,7 +219,7 @@ test("the hint of each guard names an option that lifts only that guard", () =>
 
 test("a written null deletes a key, and is called skipped only if it deletes none", () =>
   withCommands(async ({ node, proa, save }) => {
-    save("app.yaml", "host: db1\npassword: null\npool: ~\nunset:\nlist: [{a: }]\n");
+    save("app.yaml", "host: db1\npassword: null\npool: ~\nunset:\nlist: [{a: ~}]\n");
     save("app.json", '{"host":"db1","password":null,"pool":null,"unset":null,"list":[{"a":null}]}');
     for (const line of ["apply app.yaml", "apply app.json", "import app.yaml --delete"]) {
       await node.client.apply("app/", { host: "db1", password: "1", pool: { size: 1 } });
@@ -228,7 +239,7 @@ test("a blank value or a skipped file deletes no key", () =>
         ["host: db1\npw:\n", "pw"],
         ["host: db1\ndb:\n  pw: # secret\n", "db/pw"],
         ["host: db1\ndb:\n", "db/pw"],
-        ["host: db1\ndb: {pw}\n", "db/pw"],
+        ["host: db1\ndb: {pw: }\n", "db/pw"],
         ["host: db1\nold: &unset\npw: *unset\n", "pw"],
         ["apiVersion: v1\nkind: Secret\nstringData:\n  host: db1\n  pw:\n", "pw"],
       ])
@@ -239,6 +250,46 @@ test("a blank value or a skipped file deletes no key", () =>
     }
     expect(await node.client.revision()).toBe(revision);
     expect(await proa("proa kv apply tree --prefix new/")).toStartWith("skipped .git\n");
+  }));
+
+test("an unquoted blank of .env or INI replaces no stored value, but empty quotes do", () =>
+  withCommands(async ({ node: { client }, proa }) => {
+    const reset = () => client.apply("app/", { a: 1, pw: "s3cret", none: "" }, { failOnHotfix: false });
+    for (const verb of ["apply", "import", "import --delete"]) {
+      for (const from of ["env", "ini"]) {
+        const run = (pw: string, flags = "") =>
+          proa(`proa kv ${verb} - --prefix app/ --from ${from} ${flags}`, `a=2\nnone=\nnew=\npw=${pw}\n`);
+        const { revision } = await reset();
+        for (const refusal of [await run(""), await run(" # unset"), await run("", "--dry-run")])
+          expect(refusal).toMatch(/are blank: app\/pw\n.*write "".*exit 6$/s);
+        expect(await client.revision()).toBe(revision);
+        expect(await run('""')).not.toContain("exit");
+        expect(await proa("proa kv ls --values")).toBe("app/a\t2\napp/new\t\napp/none\t\napp/pw\t\n");
+      }
+    }
+    const exported = await proa("proa kv export --prefix app/ --format env -q");
+    await reset();
+    expect(await proa("proa kv import --prefix app/ --if-absent", "pw=\n")).not.toContain("exit");
+    for (const verb of ["apply", "import"])
+      expect(await proa(`proa kv ${verb} - --prefix app/`, "pw=\npw=later\n")).not.toContain("exit");
+    expect(await proa("proa kv import --prefix app/", exported)).not.toContain("exit");
+  }));
+
+test("a blank value inside a YAML list is an error, and a null is stored", () =>
+  withCommands(async ({ node, proa }) => {
+    const apply = (list: string) => proa("proa kv apply - --prefix app/", `old: &unset\nhosts:\n${list}\n`);
+    for (const list of ["  -\n  - b", "  - [a, *unset]", "  - name: a\n    pw:"])
+      expect(await apply(list)).toMatch(/line 2: the list "hosts" has a blank value\n.*write null\nexit 2$/s);
+    await apply('  - null\n  - ""');
+    expect((await node.client.get("app/hosts")).text).toBe('[null,""]');
+  }));
+
+test("an entry of a flow mapping without a colon is an error that does not quote the entry", () =>
+  withCommands(async ({ proa }) => {
+    for (const entry of ["pw: ab,s3cret", "pw:s3cret", "pw: ab,s3cret,s3cret"])
+      expect(await proa("proa kv apply - --prefix app/", `db: {host: a,\n  ${entry}}\n`)).toMatch(
+        /^(?!.*s3cret)proa: error: Cannot import line 2: .*exit 2$/s,
+      );
   }));
 
 test("an error of the input quotes a value only with --values", () =>

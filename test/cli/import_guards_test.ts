@@ -85,3 +85,17 @@ test("a dry run with --delete rejects an empty input, as the import does", () =>
     expect(await proa(`${line} app/ --allow-empty-input`)).toMatch(/would import 0 keys from \w+\n$/);
     expect(await proa(`${line} app`, "a: 1\n")).toMatch(/does not end with a separator.*exit 2$/s);
   }));
+
+test("an import rejects an empty input, but not an export of zero keys", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
+    for (const flags of ["", "--dry-run", "--from proa", "--from yaml"])
+      for (const input of ["", "\n"]) {
+        expect(await proa(`proa kv import ${flags}`, input)).toMatch(/is empty\n.*--allow-empty-input.*exit 2$/s);
+        expect(await proa(`proa kv import ${flags} --allow-empty-input`, input)).not.toContain("exit");
+      }
+    for (const format of ["jsonl", "json"])
+      expect(await proa("proa kv import", await proa(`proa kv export --format ${format} -q`))).toBe(
+        "imported 0 keys\n",
+      );
+  }));

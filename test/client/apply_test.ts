@@ -84,6 +84,8 @@ test("an object that could delete keys by mistake is rejected, and so is a value
     const flags = client.prefix("app/").json(flagSchema);
     const calls = {
       "has no values": () => client.apply("app/", { a: null }),
+      "app/hosts: 0: it is undefined": () => client.apply("app/", { hosts: [undefined, "b"] }),
+      "app/users: pw: it is undefined": () => client.apply("app/", { users: [{ pw: undefined }] }),
       "app/db/password: it is undefined": () => client.apply("app/", { db: { password: undefined } }),
       "two entries": () => client.apply("app/", { "a/b": "1", a: { b: "2" } }),
       "cannot hold NaN": () => client.apply("app/", { a: NaN }),

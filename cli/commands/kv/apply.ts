@@ -8,7 +8,7 @@ import { flagOrNegation } from "../../parser/negation.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { reportRefusedHotfixes } from "./apply_hotfixes.ts";
-import { noteOmissions, omissionRefusalOf, readInputs, warnOfReplacements } from "./apply_input.ts";
+import { blankRefusalOf, noteOmissions, omissionRefusalOf, readInputs, warnOfReplacements } from "./apply_input.ts";
 import { reportApply } from "./apply_report.ts";
 import { kvCommand } from "./hints.ts";
 import { isSkipped } from "./import_leases.ts";
@@ -60,7 +60,7 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     failOnHotfix: request.failOnHotfix,
     noAdopt: request.noAdopt,
     allowShrink: request.allowShrink || puts.length === 0,
-    refusalOf: (plan: Plan) => omissionRefusalOf(input, deletionsOf(plan)),
+    refusalOf: (plan: Plan) => omissionRefusalOf(input, deletionsOf(plan)) ?? blankRefusalOf(input, plan),
     requestId: request.requestId === undefined ? null : parseRequestId(request.requestId),
   };
   const outcome = await applyKeys({ store: client, clock: systemPlatform.clock }, wanted, {}).catch(withRetryHint);

@@ -18,8 +18,9 @@ import {
   type SourceRequest,
   underPrefix,
 } from "./import_source.ts";
-import { type Deletions, noteOmittedNames, omissionRefusal, relativeName } from "./omitted_names.ts";
+import { blankRefusal, type Deletions, noteOmittedNames, omissionRefusal, relativeName } from "./omitted_names.ts";
 import type { ValueSpool } from "./value_spool.ts";
+import type { Plan } from "../../../src/client/apply/plan.ts";
 import type { Refusal } from "../../../src/client/apply/refusals.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { errorCode } from "../../../src/lib/system_errors.ts";
@@ -82,6 +83,16 @@ export function omissionRefusalOf(input: ApplyInput, deletions: Deletions): Refu
     const isUsed = (name: string): boolean => input.layers.length > 1 && input.merged.isPlaceholder(layer, name);
     const refusal = omissionRefusal(layer.source, own, { label: layer.label, isUsed });
     if (refusal !== null) return refusal;
+  }
+  return null;
+}
+
+/** Checks the blank values that the merge has kept against the stored values. */
+export function blankRefusalOf({ layers }: ApplyInput, { changes }: Plan): Refusal | null {
+  for (const { pairs, label } of layers) {
+    const blanks = new Set<unknown>(pairs.flatMap(({ isBlank, command }) => (isBlank === true ? command : [])));
+    const keys = changes.flatMap(({ key, put, storedBytes }) => (storedBytes > 0 && blanks.has(put) ? [key] : []));
+    if (keys.length > 0) return blankRefusal(keys, label);
   }
   return null;
 }

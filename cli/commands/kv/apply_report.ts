@@ -70,8 +70,10 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
     return out(jsonLine({ ...result, ...hotfixesJson(applied), ...sourcesJson(applied) }));
   }
   const { added, changed, deleted } = counts;
-  if (plan.changes.length === 0) out(`no changes rev=${revision}\n`);
-  else if (dryRun) out(`would add ${added}, change ${changed}, delete ${deleted} rev=${revision}\n`);
+  const unwritable = plan.skipped.filter(({ reason }) => reason !== "if_absent").length;
+  const blocked = unwritable === 0 ? "" : `, cannot write ${unwritable}`;
+  if (plan.changes.length + unwritable === 0) out(`no changes rev=${revision}\n`);
+  else if (dryRun) out(`would add ${added}, change ${changed}, delete ${deleted}${blocked} rev=${revision}\n`);
   else out(`added ${added}, changed ${changed}, deleted ${deleted} rev=${revision}\nundo: ${undo}\n`);
   if (dryRun && plan.changes.length > 0 && applied.kind === "done")
     output.note(`to apply this plan, replace --dry-run by --if-rev ${revision}`);

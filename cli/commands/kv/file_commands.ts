@@ -63,7 +63,6 @@ const formatOptions = {
   withoutLeases: flag("write the keys that have a lease in their source as permanent keys, instead of skipping them"),
 };
 
-const allowEmptyInput = flag("accept an input without keys, which deletes every key of the prefix");
 const allowShrink = flag("accept an input that deletes more than half of the keys, and more than five");
 const yes = flag("accepted for scripts; this command asks no question", "y");
 
@@ -88,7 +87,7 @@ const importKeys = command({
     follow: flag("with the URL of an etcd: keep copying changes until Ctrl-C"),
     delete: flag("delete the keys under --prefix that are not in the input"),
     allowEmptyPrefix,
-    allowEmptyInput,
+    allowEmptyInput: flag("accept an empty input; with --delete, it deletes every key of the prefix"),
     allowShrink,
     allowUnseparatedPrefix,
     yes,
@@ -127,7 +126,7 @@ const apply = command({
     "subtree, and nested JSON is flattened. An empty layer is an error. --from then applies to the inputs whose extension " +
     "names no other format. --json names the source of each key. " +
     "Exits with 6 and writes nothing if it would take back a hotfix, which is a change that no apply has made, delete most keys, " +
-    "delete a key for a blank value, or write a key that is stored with a lease. " +
+    "delete or empty a key for a blank value, or write a key that is stored with a lease. " +
     "Marks added keys with +, changed keys with ~ and deleted keys with -. One apply changes at most 10,000 keys " +
     "and 7.5 MiB. If the outcome is unknown (exit 4), repeat the command with the --request-id from the message. " +
     "--timeout applies to each request.",
@@ -150,7 +149,7 @@ const apply = command({
     from,
     ...formatOptions,
     allowEmptyPrefix,
-    allowEmptyInput,
+    allowEmptyInput: flag("accept an input without keys, which deletes every key of the prefix"),
     allowShrink,
     allowUnseparatedPrefix,
     yes,

@@ -36,7 +36,7 @@ import {
 } from "./import_source.ts";
 import type { ImportWrites } from "./import_writes.ts";
 import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
-import { noDeletions, noteOmittedNames, omissionRefusal } from "./omitted_names.ts";
+import { blankRefusal, noDeletions, noteOmittedNames, omissionRefusal } from "./omitted_names.ts";
 import { refusalError } from "./apply_refusals.ts";
 import type { Change } from "./changes.ts";
 import type { RequestOf } from "../index.ts";
@@ -64,7 +64,7 @@ export async function importFile(request: ImportRequest, writes: ImportWrites, c
     const hint = "name the keys that the input replaces, as in --prefix app/";
     throw usageError("kv import", "--delete needs --prefix", hint);
   }
-  const opened = await openSource(request, "import");
+  const opened = await openSource({ ...request, needsContent: !request.delete && !request.allowEmptyInput }, "import");
   const source = prefix === undefined ? opened : underPrefix(opened, { ...request, prefix }, "import");
   await importSource({ source, opened }, request, writes, context);
   if (opened.partial) context.output.note(`warning: line ${opened.partial.line}: ${opened.partial.reason}`);
@@ -101,6 +101,7 @@ export async function importSource(
   const allowsShrink = request.allowShrink || input.pairs.every(isSkipped);
   const refusal =
     omissionRefusal(opened, deletions) ??
+    (await blankRefusalIn(client, input.pairs, request)) ??
     (allowsShrink ? null : shrinkRefusal({ stored: plan.storedCount, deleted: plan.extra.length })) ??
     unwritableRefusal(plan.outdated);
   if (refusal !== null) throw refusalError("import", refusal, plan.revision);
@@ -215,6 +216,13 @@ async function run(source: Source, request: ImportRequest, writes: ImportWrites,
   using client = libraryClient(context);
   for await (const pairs of source.pairs()) {
     repeated.add(pairs);
+    const refusal = request.delete ? null : await blankRefusalIn(client, pairs, request);
+    if (refusal !== null)
+      throw new ProaError("PRECONDITION_FAILED", `Cannot import: ${refusal.problem}`, {
+        hint: refusal.hint,
+        reason: refusal.reason,
+        applied: "no",
+      });
     for (const part of splitAtDuplicates(pairs)) {
       for (const items of runsOf(part.map((pair) => itemOf(pair, request))))
         warnOfLargeValues(await write(client, items, writes, progress), context);
@@ -222,6 +230,24 @@ async function run(source: Source, request: ImportRequest, writes: ImportWrites,
   }
   if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
   return progress;
+}
+
+/** Reads the stored values of the blank pairs. An import needs no read permission, so an unreadable key passes. */
+async function blankRefusalIn(client: Client, pairs: readonly Pair[], { ifAbsent }: ImportRequest) {
+  if (ifAbsent || !pairs.some(({ isBlank }) => isBlank === true)) return null;
+  const last = new Map(pairs.map((pair) => [keyText(pair.command.key), pair]));
+  const blanks = [...last.values()].filter((pair) => pair.isBlank === true && !isSkipped(pair));
+  const keys: Uint8Array[] = [];
+  for (const batch of batchesOf(blanks, concurrentGetsMax)) {
+    const gets = batch.map(({ command }) =>
+      client.get(command.key).catch((error: unknown) => {
+        if (error instanceof ProaError && error.code === "FORBIDDEN") return null;
+        throw error;
+      }),
+    );
+    for (const stored of await Promise.all(gets)) if (stored !== null && stored.value.length > 0) keys.push(stored.key);
+  }
+  return blankRefusal(keys);
 }
 
 function report(

@@ -1,11 +1,11 @@
 /** Opens and reads the file or directory of `proa kv import` and `proa kv apply`. */
-import { statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { directorySource } from "../../import/directory.ts";
 import type { ImportFormat, Source } from "../../import/formats.ts";
 import { badLine, type Pair } from "../../import/pair.ts";
 import { RepeatedKeys } from "../../import/repeated_keys.ts";
-import { sourceOf, type SourceOptions } from "../../import/source.ts";
+import { emptyInputError, sourceOf, type SourceOptions } from "../../import/source.ts";
 import { parseBound } from "../../input/key_encoding.ts";
 import { readTextChunks } from "../../input/text_chunks.ts";
 import { escapeText } from "../../output/escape.ts";
@@ -33,7 +33,10 @@ export interface Item extends Pair {
 }
 
 /** Throws USAGE for an option that does not apply to the format. */
-export async function openSource(request: SourceRequest, verb: Verb): Promise<Source> {
+export async function openSource(
+  request: SourceRequest & Pick<SourceOptions, "needsContent">,
+  verb: Verb,
+): Promise<Source> {
   const source = await openUnchecked(request, verb);
   checkFormatOptions(request, [source.form], verb);
   return source;
@@ -41,13 +44,15 @@ export async function openSource(request: SourceRequest, verb: Verb): Promise<So
 
 /** Ignores the options of other formats, so the caller must call {@link checkFormatOptions}. */
 export async function openUnchecked(
-  request: SourceRequest & Pick<SourceOptions, "splitsObjects">,
+  request: SourceRequest & Pick<SourceOptions, "splitsObjects" | "needsContent">,
   verb: Verb,
 ): Promise<Source> {
   const { file = "-", from } = request;
   if (!isDirectory(file)) return sourceOf(readTextChunks(file), from ?? null, { ...request, file });
   if (from !== undefined) throw usageError(`kv ${verb}`, "--from does not apply to a directory");
-  return directorySource(file);
+  const source = await directorySource(file);
+  if (request.needsContent === true && readdirSync(file).length === 0) throw emptyInputError();
+  return source;
 }
 
 export function isDirectory(file: string): boolean {

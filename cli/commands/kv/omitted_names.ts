@@ -3,7 +3,7 @@ import type { Context } from "../../context.ts";
 import type { Source } from "../../import/formats.ts";
 import { shortList } from "../../import/pair.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
-import type { Refusal } from "../../../src/client/apply/refusals.ts";
+import type { InputRefusal } from "../../../src/client/apply/refusals.ts";
 
 /** The keys under `prefix` that a plan deletes. */
 export interface Deletions {
@@ -26,7 +26,7 @@ const alone: Layering = { label: "", isUsed: () => false };
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** A secret that is missing in a template leaves a blank value, so only a written null deletes a key. */
-export function omissionRefusal(source: Source, deletions: Deletions, { label, isUsed } = alone): Refusal | null {
+export function omissionRefusal(source: Source, deletions: Deletions, { label, isUsed } = alone): InputRefusal | null {
   const blanks = (source.blanks ?? []).filter((name) => !isUsed(name));
   for (const [names, cause, hint] of [
     [blanks, "their values are blank", "give them a value, or write null to delete them"],
@@ -37,6 +37,16 @@ export function omissionRefusal(source: Source, deletions: Deletions, { label, i
     if (keys.length > 0) return { reason: "unwritable_key", problem, hint };
   }
   return null;
+}
+
+/** `keys` have a stored value that is not empty, and a pair with `isBlank`. */
+export function blankRefusal(
+  keys: readonly Uint8Array[],
+  label = "",
+): (InputRefusal & { readonly hint: string }) | null {
+  if (keys.length === 0) return null;
+  const problem = `${label}these keys would be emptied, because their values are blank: ${shortList(keys.map(escapeBytes))}`;
+  return { reason: "unwritable_key", problem, hint: 'give them a value, or write "" to empty them' };
 }
 
 /** Names the files and the nulls that have no effect. */

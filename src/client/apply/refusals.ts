@@ -1,43 +1,48 @@
-/** Decides whether a plan would lose keys or leave them unwritten. The command and the library add their own hints. */
+/** Decides whether a plan would lose keys or leave them unwritten. The command and the library add the hints that name an option. */
 import { displayKey } from "../../lib/key_text.ts";
-import type { Plan, SkippedKey } from "./plan.ts";
+import { managedKeysOf, type Plan, type SkippedKey } from "./plan.ts";
 
-/** Why a plan is not written. */
-export interface Refusal {
-  readonly reason: "hotfix" | "shrink" | "unwritable_key";
-  /** Follows "Cannot apply: " or "Cannot import: ". */
-  readonly problem: string;
-  /** Replaces the usual hint for the reason. */
-  readonly hint?: string;
-}
+/** Why a plan is not written. `problem` follows "Cannot apply: " or "Cannot import: ". */
+export type Refusal = InputRefusal | { readonly reason: "hotfix"; readonly problem: string };
+
+/** A refusal that an import has too. */
+export type InputRefusal =
+  | { readonly reason: "shrink"; readonly problem: string }
+  | { readonly reason: "unwritable_key"; readonly problem: string; readonly hint: string };
 
 /** An input may always delete this many keys. */
 const freeDeletesMax = 5;
 const namedKeysMax = 10;
 
 /** Most formats cannot show that a file was cut off. `stored` counts the keys that the input could delete. */
-export function shrinkRefusal({ stored, deleted }: Readonly<Record<"stored" | "deleted", number>>): Refusal | null {
+export function shrinkRefusal({
+  stored,
+  deleted,
+}: Readonly<Record<"stored" | "deleted", number>>): InputRefusal | null {
   if (deleted <= freeDeletesMax || 2 * deleted <= stored) return null;
   return { reason: "shrink", problem: `the input would delete ${deleted} of ${stored} keys, so it may be truncated` };
 }
 
 /** {@link shrinkRefusal} for the plan of an apply. */
-export function shrinkRefusalOf({ keys }: Plan): Refusal | null {
-  const stored = keys.filter(({ fate }) => fate === "changed" || fate === "unchanged" || fate === "deleted");
+export function shrinkRefusalOf(plan: Plan): Refusal | null {
+  const stored = managedKeysOf(plan);
   return shrinkRefusal({ stored: stored.length, deleted: stored.filter(({ fate }) => fate === "deleted").length });
 }
 
-const unwritableProblems = {
-  lease: "these keys of the input are stored with a lease, and would vanish with it",
-  lock: "these keys of the input belong to locks",
-  if_rev: "the if_rev of these keys does not hold",
+const unwritableTexts = {
+  lease: {
+    problem: "these keys of the input are stored with a lease, and would vanish with it",
+    hint: "put these keys again without a TTL, or remove them from the input",
+  },
+  lock: { problem: "these keys of the input belong to locks", hint: "remove them from the input" },
+  if_rev: { problem: "the if_rev of these keys does not hold", hint: "correct or remove their if_rev" },
 } as const;
 
 /** A put with `if_absent` is meant to give only the first value, so it is no reason. */
-export function unwritableRefusal(skipped: readonly SkippedKey[]): Refusal | null {
-  for (const [reason, problem] of Object.entries(unwritableProblems)) {
+export function unwritableRefusal(skipped: readonly SkippedKey[]): InputRefusal | null {
+  for (const [reason, { problem, hint }] of Object.entries(unwritableTexts)) {
     const keys = skipped.filter((one) => one.reason === reason);
-    if (keys.length > 0) return { reason: "unwritable_key", problem: `${problem}: ${namesOf(keys)}` };
+    if (keys.length > 0) return { reason: "unwritable_key", problem: `${problem}: ${namesOf(keys)}`, hint };
   }
   return null;
 }

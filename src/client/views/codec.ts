@@ -82,8 +82,13 @@ export function checkSchema(schema: unknown): void {
 }
 
 /** Throws a {@link ValidationError} for a value that JSON cannot hold. */
-export function jsonText(key: Uint8Array, value: unknown): string {
-  return convert(key, () => JSON.stringify(value, rejectLossy));
+export function jsonText(key: Uint8Array, value: unknown, { rejectsUndefined = false } = {}): string {
+  return convert(key, () => JSON.stringify(value, rejectsUndefined ? rejectLossyOrUndefined : rejectLossy));
+}
+
+function rejectLossyOrUndefined(name: string, value: unknown): unknown {
+  if (name !== "" && value === undefined) throw new TypeError(`${name}: it is undefined; write null for no value`);
+  return rejectLossy(name, value);
 }
 
 /** `JSON.stringify` would silently turn these values into null, `{}` or nothing. */
