@@ -3,8 +3,8 @@
 #
 #   pipeline.sh install                        downloads proa, with RELEASE_URL, RELEASE_VERSION and RELEASE_SHA256
 #   pipeline.sh plan ENVIRONMENT               lists the changes; exits with 6 if the deployment would be refused
-#   pipeline.sh deploy ENVIRONMENT [REVISION]  applies the files, runs check.sh, and undoes the apply if the check fails;
-#                                              with the revision of a plan, overwrites the hotfixes of that plan
+#   pipeline.sh deploy ENVIRONMENT [REVISION]  applies the files, runs check.sh, and undoes the apply if the check fails or
+#                                              is cancelled; with the revision of a plan, overwrites its hotfixes
 #   pipeline.sh drift ENVIRONMENT              exits with 7 if the stored keys differ from the files
 #
 # An environment is a space, with the files ENVIRONMENT.yaml and ENVIRONMENT.secrets.age. Its jobs need the variables
@@ -60,26 +60,36 @@ deploy() {
   message=$(printf '%s\n' "$commit" | jq --raw-input --raw-output '.[:120]')
 
   apply "$@" --dry-run --quiet # for the log, because the apply prints JSON
+  trap 'fail "the job was cancelled during the apply, which may be in effect: see proa kv history"' HUP INT TERM
   # An undo would not revert the adoption of the hotfixes that the files keep.
   result=$(apply "$@" --no-adopt --message "$message" --json) || {
     status=$?
     printf '%s\n' "$result" >&2
     exit "$status"
   }
-  printf '%s\n' "$result" | jq --raw-output '"deployed rev=\(.revision)"'
+  trap 'undo "the job was cancelled"' HUP INT TERM
+  # After SIGKILL, an operator needs the undo command from the log.
+  printf '%s\n' "$result" | jq --raw-output '"deployed rev=\(.revision)", "undo: \(.undo // empty) --as-deployment"'
 
-  sh check.sh "$environment" || undo
+  sh check.sh "$environment" || undo "the check failed"
+  trap - HUP INT TERM
   # Adopts those hotfixes. A newer hotfix prevents that, and is only reported.
   apply --message "Adopt the hotfixes that the files keep" --quiet || true
 }
 
+# The argument is the reason.
 undo() {
+  trap '' HUP INT TERM
   revert=$(printf '%s\n' "$result" | jq --raw-output '.undo // empty')
-  [ -n "$revert" ] || fail "the check failed, and the deployment has no changes to undo"
+  [ -n "$revert" ] || fail "$1, and nothing was undone: this run has no changes to undo"
   # proa has quoted the words of its command. The message stays in a variable, so the shell never parses its text.
-  eval "$revert --as-deployment --message \"Undo \$message\"" ||
-    fail "the check failed, and so did the undo: the deployment may still be in effect"
-  fail "the check failed, so the deployment was undone"
+  eval "$revert --as-deployment --message \"Undo \$message\"" || {
+    status=$?
+    # An undo is all or nothing. Its outcome is unknown after status 4, and after a signal.
+    [ "$status" -eq 4 ] || [ "$status" -gt 128 ] || fail "$1, and nothing was undone: the deployment is still in effect"
+    fail "$1, and the undo was not confirmed: repeat the undo command above"
+  }
+  fail "$1, so the deployment was undone"
 }
 
 fail() {

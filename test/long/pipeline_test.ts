@@ -136,9 +136,25 @@ changeTest("the undo changes nothing after a hotfix during the check", async (pi
   pipeline.write("production.yaml", "db: {host: db2}\nworkers: 2\n");
   pipeline.write("check.sh", `${hotfix}; exit 1`);
   const result = await pipeline.job("deploy");
-  expect(result).toEqual(ended(1, "the deployment may still be in effect"));
+  expect(result).toEqual(ended(1, "nothing was undone: the deployment is still in effect"));
   expect(result.log).toContain("cannot revert app/workers");
   expect(await pipeline.values()).toEqual({ ...production, "db/host": "db2", workers: "16" });
+});
+
+changeTest("a signal during the check undoes the deployment", async (pipeline) => {
+  for (const signal of ["TERM", "INT"]) {
+    // proa lock passes a signal to the process group of its job.
+    pipeline.write("check.sh", `kill -${signal} 0`);
+    expect(await pipeline.job("deploy")).toEqual(ended(1, "the job was cancelled, so the deployment was undone"));
+    expect(await pipeline.values()).toEqual(production);
+  }
+});
+
+changeTest("the log of a job that is killed during the check has the undo command", async (pipeline) => {
+  pipeline.write("check.sh", "kill -KILL 0");
+  await pipeline.node.ok(/^undo: (.*)$/m.exec((await pipeline.job("deploy")).log)[1]);
+  expect(await pipeline.values()).toEqual(production);
+  expect(await pipeline.job("plan")).toMatchObject({ status: 0 });
 });
 
 changeTest("the check runs under the lock, and without the key of the secrets", async (pipeline) => {
