@@ -125,7 +125,7 @@ test.skipIf(noTerminal !== null)(
       // The output is piped, and only stderr is a terminal.
       const attempt = (line: string) => ok(`script -qc ${quoteWord(`${line} >/dev/null`)} /dev/null </dev/null`);
       for (const [mistake, isCured] of mistakes) {
-        const line = `proa ${mistake} -e ${endpoint}`;
+        const line = /^(cert client|config) /.test(mistake) ? `proa ${mistake}` : `proa ${mistake} -e ${endpoint}`;
         const printed = await attempt(line);
         const suggested = /^hint:.*\b(proa [^;\r]*)/m.exec(printed)?.[1];
         if (suggested === undefined) throw new Error(`${line} suggests no command: ${printed}`);
