@@ -1,5 +1,6 @@
 /** Parses service endpoints: `host:port`, with brackets around an IPv6 address. Does not resolve names. */
 import type { Attempt, AttemptCause, ProaError } from "../lib/errors.ts";
+import { withoutLocalhost } from "../lib/localhost.ts";
 import { withoutSecrets, secretsIn } from "../lib/secrets.ts";
 import { unpin } from "../lib/pinned_endpoint.ts";
 
@@ -51,6 +52,16 @@ export function readClientEndpoint(text: string): EndpointParseResult {
   const port = hasDefaultPort ? (isSecure ? 443 : 80) : isBareHost ? defaultClientPort : null;
   const result = readEndpoint(port === null ? origin : `${origin}:${port}`);
   return result.ok ? { ok: true, endpoint: result.endpoint + path } : result;
+}
+
+/** Whether `list` has `endpoint` in any spelling, with or without its scheme. */
+export function listsEndpoint(list: readonly string[], endpoint: string): boolean {
+  return list.map(addressOf).includes(addressOf(endpoint));
+}
+
+function addressOf(endpoint: string): string {
+  const result = readClientEndpoint(endpoint);
+  return withoutLocalhost(result.ok ? result.endpoint : endpoint);
 }
 
 /** Parses an endpoint leniently: accepts a URL, upper case, surrounding whitespace and an unbracketed IPv6 address. */

@@ -5,7 +5,7 @@ import { ProaError } from "../lib/errors.ts";
 import { homeDirectory, xdgDirectory } from "../lib/home_directory.ts";
 import { isRecord, readJson } from "../lib/json.ts";
 import { readFailure } from "../lib/system_errors.ts";
-import { hasSecureScheme, readClientEndpoint } from "../api/endpoints.ts";
+import { hasSecureScheme, listsEndpoint, readClientEndpoint } from "../api/endpoints.ts";
 import { secretsIn } from "../lib/secrets.ts";
 import { unsetCommand } from "../lib/shell_quote.ts";
 import type { InlinePem } from "../net/tls/credentials.ts";
@@ -120,14 +120,8 @@ function overriding(given: ConnectionSettings, saved: SavedContext): ConnectionS
 
 /** Saved credentials go only to the saved endpoints, or to servers that must prove themselves to the saved CA. */
 function isSameCluster({ endpoints, ca, cert }: ConnectionSettings, saved: SavedContext): boolean {
-  const known = saved.endpoints.map(addressOf);
   const isPinned = saved.ca !== undefined && ca === undefined && cert === undefined;
-  return (endpoints ?? []).every((each) => known.includes(addressOf(each)) || (isPinned && hasSecureScheme(each)));
-}
-
-function addressOf(endpoint: string): string {
-  const result = readClientEndpoint(endpoint);
-  return result.ok ? result.endpoint : endpoint;
+  return (endpoints ?? []).every((each) => listsEndpoint(saved.endpoints, each) || (isPinned && hasSecureScheme(each)));
 }
 
 /** The password and token in the environment, and `user`, which may be `name:password`. */

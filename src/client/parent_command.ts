@@ -3,7 +3,7 @@
  * parent describes its connection in one variable, without credentials. Ordinary variables such as PROA_CONTEXT cannot do
  * that: they would also apply to a job that names another cluster, and send the context's password there.
  */
-import { readClientEndpoint, splitEndpoints } from "../api/endpoints.ts";
+import { listsEndpoint, splitEndpoints } from "../api/endpoints.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ProaError } from "../lib/errors.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
@@ -75,7 +75,7 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
     return own;
   }
   if (setByJob("PROA_CONNECTION") !== undefined) return own;
-  const isOfParent = (endpoint: string): boolean => parent.endpoints.map(addressOf).includes(addressOf(endpoint));
+  const isOfParent = (endpoint: string): boolean => listsEndpoint(parent.endpoints, endpoint);
   const listed = valueOf("PROA_ENDPOINTS") === undefined ? undefined : splitEndpoints(env["PROA_ENDPOINTS"] ?? "");
   const endpoints = own.endpoints ?? (setByJob("PROA_ENDPOINTS") === undefined ? undefined : listed);
   if (endpoints?.every(isOfParent) === false) {
@@ -119,11 +119,6 @@ function isParent(value: unknown): value is Parent {
   return (
     isRecord(value) && isRecord(value["flags"]) && isRecord(value["checksums"]) && Array.isArray(value["endpoints"])
   );
-}
-
-function addressOf(endpoint: string): string {
-  const result = readClientEndpoint(endpoint);
-  return (result.ok ? result.endpoint : endpoint).replace(/^localhost:/, "127.0.0.1:");
 }
 
 function ambiguity(subject: "space" | "cluster", reason: string, { flags, context, endpoints }: Parent): ProaError {

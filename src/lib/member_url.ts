@@ -1,4 +1,5 @@
 /** Parses the peer and client URLs of etcd members, and derives their service addresses. */
+import { withoutLocalhost } from "./localhost.ts";
 
 /** The `host:port` of a member URL, or null if the URL is not `http[s]://host:port`. */
 export function addressOfUrl(url: string): string | null {
@@ -15,10 +16,11 @@ export function serviceAddresses(replicate: string): readonly string[] {
 
 /** The first candidate that is not `taken`. Members on one host often have peer ports such as 2380 and 3380. */
 export function freeServiceAddress(replicate: string, taken: readonly string[]): string {
-  const normalize = (address: string): string => address.replace(/^localhost:/, "127.0.0.1:");
-  const takenAddresses = taken.map(normalize);
+  const takenAddresses = taken.map(withoutLocalhost);
   // Without a free candidate, the membership check rejects the duplicate address.
-  return serviceAddresses(replicate).find((address) => !takenAddresses.includes(normalize(address))) ?? replicate;
+  return (
+    serviceAddresses(replicate).find((address) => !takenAddresses.includes(withoutLocalhost(address))) ?? replicate
+  );
 }
 
 /** A member as a status lists it. If clients reach it at its peer port, the address in the log is listed as well. */

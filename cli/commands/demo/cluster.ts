@@ -11,6 +11,7 @@ import { faultRows } from "../../../src/faults/fault_text.ts";
 import { faultJson, readFaults } from "../../../src/demo/fault_files.ts";
 import type { Layout } from "../../../src/demo/layout.ts";
 import { demoDirectory, demoTlsPaths } from "../../../src/demo/paths.ts";
+import { listsEndpoint } from "../../../src/api/endpoints.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
 import { globalsInContext } from "../../client/contexts.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
@@ -51,9 +52,7 @@ export function isSelected({ servers }: ClusterFile, { globals: given, env }: Co
   const demoEndpoints = servers.map(({ service }) => formatHostPort(service));
   const globals = unlessFailed(() => globalsInContext(given, env, undefined)); // a demo does not depend on PROA_CONNECTION
   if (globals === null) return false;
-  return endpointsOf({ globals, env }).every((named) =>
-    demoEndpoints.includes(named.replace(/^localhost:/, "127.0.0.1:")),
-  );
+  return endpointsOf({ globals, env }).every((named) => listsEndpoint(demoEndpoints, named));
 }
 
 /** A demo and the configuration of its last start. */
