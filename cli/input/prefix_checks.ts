@@ -3,7 +3,7 @@ import { escapeText } from "../output/escape.ts";
 import { flag } from "../parser/command.ts";
 import { usageError } from "../parser/usage_error.ts";
 import { lacksSeparator } from "../../src/lib/key_text.ts";
-import { quoteWord } from "../../src/lib/shell_quote.ts";
+import { optionWords, quoteLine } from "../../src/lib/shell_quote.ts";
 
 /** The flag that {@link rejectEmptyPrefix} reads. */
 export const allowEmptyPrefix = flag("accept --prefix '', which covers every key of the space");
@@ -33,6 +33,6 @@ export function rejectUnseparatedPrefix(
   if (prefix === undefined || !lacksSeparator(prefix) || request.allowUnseparatedPrefix) return;
   const shown = escapeText(prefix);
   const reason = `the prefix ${shown} does not end with a separator, so it also covers keys such as ${shown}2/a`;
-  const hint = `use --prefix ${quoteWord(`${prefix}/`)}, or add --allow-unseparated-prefix if that is intended`;
+  const hint = `use ${quoteLine(optionWords("prefix", `${prefix}/`))}, or add --allow-unseparated-prefix if that is intended`;
   throw usageError(command, reason, hint);
 }

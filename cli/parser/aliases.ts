@@ -136,6 +136,11 @@ export function resolveAliases(argv: readonly string[], table: readonly Command[
   });
 }
 
+/** The operands of `argv`, of which the first ones name its command. */
+export function operandsIn(argv: readonly string[], table: readonly Command[]): readonly string[] {
+  return scan(argv, table).operands.map((at) => argv[at] ?? "");
+}
+
 /** The positions of the operands, the current names of the long options by position, and the command. */
 function scan(argv: readonly string[], table: readonly Command[]) {
   const operands: number[] = [];

@@ -4,7 +4,7 @@
  */
 import { Command as Parser, Option } from "@commander-js/extra-typings";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { resolveAliases, shortForms } from "./aliases.ts";
+import { operandsIn, resolveAliases, shortForms } from "./aliases.ts";
 import { rejectReturnsInWords } from "./carriage_returns.ts";
 import { connectionOptions, InvalidValueError, kebabCase, traitsOf } from "./command.ts";
 import type { ArgumentSpecs, Command, Input, OptionSpec, OptionSpecs } from "./command.ts";
@@ -21,6 +21,7 @@ import {
   translateOptions,
   type LineChecks,
 } from "./synonyms.ts";
+import { rejectOptionsAsValues, type Token, tokenize } from "./tokens.ts";
 import { usageError } from "./usage_error.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError, unlessFailed, errorWithout } from "../../src/lib/errors.ts";
@@ -36,8 +37,11 @@ export type Invocation =
       readonly input: Input<ArgumentSpecs, OptionSpecs>;
       readonly globals: GlobalInput;
     }
-  /** Help for `path`: a command, a group, or the overview if it is empty. The path may not exist. */
-  | { readonly kind: "help"; readonly path: readonly string[] }
+  /**
+   * Help for `path`: a command, a group, or the overview if it is empty. The path may not exist. If the line may have been
+   * meant as a write, `failure` follows the help.
+   */
+  | { readonly kind: "help"; readonly path: readonly string[]; readonly failure?: ProaError }
   | { readonly kind: "version"; readonly globals: GlobalInput }
   /** A group was given without a subcommand. */
   | { readonly kind: "missingVerb"; readonly path: readonly string[] };
@@ -80,26 +84,51 @@ function maySuggest(invocation: Invocation, line: readonly string[]): boolean {
 
 function parse(typedArgv: readonly string[], table: readonly Command[], checks: LineChecks): Invocation {
   const argv = resolveAliases(typedArgv, table);
+  const passedOn = passthroughArgs(argv, table);
+  const command = passedOn === null ? commandNamedIn(operandsIn(argv, table), table) : undefined;
+  const options = { ...globalOptions, ...command?.options };
+  const tokens = passedOn === null ? tokenize(argv, options) : [];
+  rejectOptionsAsValues(tokens, options);
   const decisions: (() => Invocation)[] = [];
   const root = buildParser(routesFor(argv, table.flatMap(routesTo)), (decision) => decisions.push(decision));
   try {
-    root.parse(passthroughArgs(argv, table) ?? withWholeValues(markBarePrefix(argv), table), { from: "user" });
+    root.parse(passedOn ?? withWholeValues(markBarePrefix(argv), options), { from: "user" });
   } catch (error) {
     if (!(error instanceof ParserExit)) throw error;
     decisions.push(() => invocationOfExit(error, argv, checks));
   }
   const [decision] = decisions;
-  if (root.getOptionValue("version") !== undefined) return { kind: "version", globals: readGlobals(root) };
+  if (root.getOptionValue("version") !== undefined) {
+    if (command === undefined || Object.keys(command.args).length === 0)
+      return { kind: "version", globals: readGlobals(root) };
+    throw dashedArgumentError(command, "-V and --version print the version, and do not run the command");
+  }
   assert(decision !== undefined, "commander neither ran an action nor refused");
-  return decision();
+  const invocation = decision();
+  if (invocation.kind !== "help" || command === undefined || !mayHelpBeArgument(command, tokens)) return invocation;
+  return { ...invocation, failure: dashedArgumentError(command, "-h and --help print the help, and write nothing") };
+}
+
+/** Whether the request for help stands among the arguments of a write, or in the place of its last argument. */
+function mayHelpBeArgument({ path, args, readsOnly }: Command, tokens: readonly Token[]): boolean {
+  const operands = tokens.filter(({ kind }) => kind === "operand");
+  const isShortForm = operands[0]?.words[0] !== path[0];
+  const given = operands.length - (isShortForm ? 1 : path.length);
+  const required = Object.values(args).filter(({ arity }) => arity === "required").length;
+  const isLast = ["-h", "--help"].includes(tokens.at(-1)?.name ?? "");
+  return readsOnly !== true && given > 0 && (!isLast || given === required - 1);
+}
+
+/** The argument may be a secret, so the error does not quote it. */
+function dashedArgumentError({ path, args }: Command, reason: string): ProaError {
+  const syntax = ["proa", ...path, "--", ...Object.keys(args).map((name) => kebabCase(name).toUpperCase())].join(" ");
+  return syntaxError(reason, `if an argument begins with a dash, write all options first, and then: ${syntax}`);
 }
 
 /** Keeps the parser of the global options from taking a value apart. Throws USAGE if it cannot. */
-function withWholeValues(argv: readonly string[], table: readonly Command[]): readonly string[] {
+function withWholeValues(argv: readonly string[], options: OptionSpecs): readonly string[] {
   if (!argv.some(isShortGroup)) return argv;
-  const root = newParser([], globalOptions);
-  const command = commandNamedIn(resolveAliases(root.parseOptions([...argv]).operands, table), table);
-  const words = attachDashedValues(argv, { ...globalOptions, ...command?.options });
+  const words = attachDashedValues(argv, options);
   if (hasFlagBeforeNumber(words)) throw syntaxError("unknown option in place of the value", dashedValueHint);
   return words;
 }
@@ -408,7 +437,7 @@ function readOptions<O extends OptionSpecs>(
  */
 const emptyTextNames = new Set([
   ...["key", "prefix", "start", "end", "search", "value", "default", "keyColumn", "valueColumn"],
-  ...["cmd", "line", "flags"],
+  ...["cmd", "line", "flags", "message"],
 ]);
 
 function readValue<T>(

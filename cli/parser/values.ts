@@ -77,11 +77,11 @@ export const requestIdText: Parse<string> = (value) => {
   throw new InvalidValueError("expected the request id from the message of exit 4, such as 1042-k3J9x");
 };
 
-/** The message of a revision. */
-export const revisionMessage: Parse<string> = (value) => {
+/** The message of a revision. An empty text means no message. */
+export const revisionMessage: Parse<string | undefined> = (value) => {
   const bytes = Buffer.byteLength(value);
-  if (bytes > 0 && bytes <= messageBytesMax) return value;
-  throw new InvalidValueError(`expected 1 to ${messageBytesMax} bytes, but it has ${bytes}`);
+  if (bytes <= messageBytesMax) return value === "" ? undefined : value;
+  throw new InvalidValueError(`expected at most ${messageBytesMax} bytes, but it has ${bytes}`);
 };
 
 /** The start of a cluster id, which a dash and the start of a lineage may follow. */

@@ -1,5 +1,6 @@
 /** The flags that direct a suggested command to one cluster and one space. Pure, so that the dashboard shares it. */
 import type { Hint, HintPart, SuggestedCommand } from "./errors.ts";
+import { optionWords } from "./shell_quote.ts";
 
 export type Flag = readonly [name: string, value: string];
 
@@ -59,14 +60,17 @@ export function coversAllSpaces(command: SuggestedCommand): boolean {
 }
 
 export function hasFlag({ command }: SuggestedCommand, name: string): boolean {
-  return command.slice(0, endOfOptions(command)).some((word) => (word === "-e" ? "--endpoints" : word) === name);
+  return command
+    .slice(0, endOfOptions(command))
+    .some((word) => (word === "-e" ? "--endpoints" : word.split("=")[0]) === name);
 }
 
 /** Adds those of `flags` that the command does not have yet. */
 export function withFlags(suggested: SuggestedCommand, flags: readonly Flag[]): SuggestedCommand {
   const { command } = suggested;
   const added = flags.filter(([name]) => !hasFlag(suggested, name));
-  return { command: command.toSpliced(endOfOptions(command), 0, ...added.flat()) };
+  const words = added.flatMap(([name, value]) => optionWords(name.slice("--".length), value));
+  return { command: command.toSpliced(endOfOptions(command), 0, ...words) };
 }
 
 function endOfOptions(words: readonly string[]): number {

@@ -20,7 +20,7 @@ for (const [alias, current] of [
   ["snapshot status --json f", "backup info f --json"],
   ["snapshot status -", "backup info -"],
   ["snapshot restore f --token=t --observers 2", "backup restore f --salt t --learners 2"],
-  ["snapshot restore f --name --token", "backup restore f --name=--token"],
+  ["snapshot restore f --name=--token", "backup restore f --name=--token"],
   ["cluster set --plan 1 2", "cluster set-voters 1 2 --dry-run"],
   ["cluster set host-a,host-b", "cluster set-voters host-a,host-b"],
   ["cluster remove 3 --plan", "cluster remove 3 --dry-run"],

@@ -378,7 +378,8 @@ test("a value that begins like a global flag stays whole, or is rejected", () =>
   const messageOf = (line: string): unknown => parseCommandLine(splitWords(line), commands).input.options.message;
   expect(messageOf("put k v --message '-v2 config'")).toBe("-v2 config");
   expect(messageOf("-e h:1 kv put -m '-quick fix' k v -qv")).toBe("-quick fix");
-  expect(messageOf("del k -m -old")).toBe("-old");
+  expect(messageOf("del k -m -vague")).toBe("-vague");
+  expect(() => messageOf("del k -m -ehost")).toThrow("--message needs a value");
   expect(parseCommandLine(["ls", "--search", "-v1"], commands).input.options.search).toBe("-v1");
   expect(parseCommandLine(["put", "k", "--", "-v2"], commands).input.args.value).toBe("-v2");
   for (const value of ["-v2", "-q.5"])

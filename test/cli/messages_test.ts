@@ -39,11 +39,13 @@ test("each command records its message, and the history shows it as one line of 
     expect(await proa("proa kv history k")).toBe("9\tput\t2\n8\tput\t1\n");
   }));
 
-test("an empty, long or repeated message is a usage error", () =>
+test("a long or repeated message is a usage error, and an empty one is no message", () =>
   withCommands(async ({ proa, client }) => {
-    for (const option of ["--message=", `--message ${"é".repeat(257)}`, "-m a -m b"])
+    for (const option of [`--message ${"é".repeat(257)}`, "-m a -m b"])
       expect(await proa(`proa put k v ${option}`)).toEndWith("exit 2");
     expect(await client.revision()).toBe(1);
+    expect(await proa("proa put k v -m ''")).toBe("ok rev=2\n");
+    expect(await proa("proa kv history k --json")).not.toContain('"message":"');
   }));
 
 test("below its feature level, each command fails with a hint before it writes or opens the editor", () =>

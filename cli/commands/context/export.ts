@@ -18,7 +18,7 @@ import { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
-import { quoteWord, operandWords } from "../../../src/lib/shell_quote.ts";
+import { operandWords, optionWords, quoteLine, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 import { readSigner, signCertificate } from "../../../src/net/tls/ca_files.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
@@ -138,7 +138,7 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
   if ((await Promise.all(probes)).some((response) => response !== null)) return {};
   const reason = `the nodes require a client certificate, and this command has only that of ${owner}`;
   throw new ProaError("USAGE", `Cannot export a context for ${user}: ${reason}`, {
-    hint: `use --for ${quoteWord(user)} instead of signing in as ${user}; that flag issues a separate certificate`,
+    hint: `use ${quoteLine(optionWords("for", user))} instead of signing in as ${user}; that flag issues a separate certificate`,
   });
 }
 

@@ -51,5 +51,5 @@ export function typedKey(key: Uint8Array): TypedKeys {
 
 /** The words with which a suggested command keeps the message of a request. */
 export function messageOption({ message }: { readonly message?: string | undefined }): readonly string[] {
-  return message === undefined ? [] : ["--message", message];
+  return message === undefined ? [] : optionWords("message", message);
 }
