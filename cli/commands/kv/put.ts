@@ -1,10 +1,11 @@
 /** Implements `proa kv put`: writes one value, optionally with a condition or a lease. */
+import { fstatSync, statSync } from "node:fs";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { putKey } from "../../../src/client/http/kv_requests.ts";
-import { localShell, quoteWord } from "../../../src/lib/shell_quote.ts";
+import { localShell, optionWords, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { kvCommand, type TypedKeys } from "./hints.ts";
 import { fileBytes } from "../../input/file_bytes.ts";
 import { readFully } from "../../process/descriptors.ts";
@@ -33,20 +34,18 @@ export async function put(request: RequestOf<"kv put">, context: Context): Promi
 
 /** The condition, the lease and the message, which a suggested command must keep. */
 function optionsOf({ ifAbsent, ifRev, ttl, lease, message }: RequestOf<"kv put">): readonly string[] {
-  const values = Object.entries({
-    "--if-rev": ifRev,
-    "--ttl": ttl && `${ttl}ms`,
-    "--lease": lease,
-    "--message": message,
-  });
-  const options = values.flatMap(([name, value]) => (value === undefined ? [] : [name, String(value)]));
+  const values = Object.entries({ "if-rev": ifRev, ttl: ttl && `${ttl}ms`, lease, message });
+  const options = values.flatMap(([name, value]) => (value === undefined ? [] : optionWords(name, String(value))));
   return ifAbsent ? ["--if-absent", ...options] : options;
 }
 
 const stdin = 0;
 const { valueBytesMax } = defaultCommandLimits;
 
-/** The bytes of `text`. Throws TOO_LARGE beyond what nodes accept, without reading further, and USAGE for an unreadable file. */
+/**
+ * The bytes of `text`. Throws TOO_LARGE beyond what nodes accept, without reading further, and USAGE for an unreadable
+ * file or an empty stream.
+ */
 export function readValueArgument(
   text: string,
   keys: TypedKeys,
@@ -66,8 +65,21 @@ export function readValueArgument(
       : text.startsWith("@")
         ? fileBytes(text.slice(1), { what: "the value", bytesMax: valueBytesMax, hint: unreadableHint })
         : argumentBytes(text, notTextMessage);
+  if (value?.length === 0 && isStream(text))
+    throw usageError(
+      "kv put",
+      `${text === "-" ? "stdin" : "the pipe"} is empty, perhaps because a command has failed`,
+      ["to store an empty value: ", kvCommand("put", keys, options, [""])],
+    );
   if (value !== null && value.length <= valueBytesMax) return value;
   throw new ProaError("TOO_LARGE", `Cannot put: the value has more than ${valueBytesMax} bytes`, {
     hint: "split it over several keys",
   });
+}
+
+/** Whether the value comes from another program, whose failure looks like the end of its output. */
+function isStream(text: string): boolean {
+  if (text === "-") return !fstatSync(stdin).isFile();
+  if (!text.startsWith("@") || text === "@/dev/null") return false;
+  return statSync(text.slice(1), { throwIfNoEntry: false })?.isFile() !== true;
 }
