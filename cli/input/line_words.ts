@@ -6,7 +6,7 @@ import { FieldError } from "./escaped_field.ts";
 export interface LineWords {
   /** The next word; empty at the end of the line. */
   next(): string;
-  /** The rest of the line, as one value. */
+  /** The last word of the line, which is a value. */
   last(): string;
   readonly isAtEnd: boolean;
 }
@@ -42,6 +42,7 @@ class TabSeparatedFields implements LineWords {
   }
 }
 
+const plainWord = /^([^ \t]*)[ \t]*/;
 const doubleQuoted = /^"((?:[^"\\]|\\.)*)"(?:[ \t]+|$)/s;
 const singleQuoted = /^'([^']*)'(?:[ \t]+|$)/s;
 
@@ -55,17 +56,18 @@ class SpaceSeparatedWords implements LineWords {
   next(): string {
     if (/^["']/.test(this.rest)) return this.quoted();
     this.rejectCurlyQuote();
-    const word = this.take(/^([^ \t]*)[ \t]*/);
+    const word = this.take(plainWord);
     if (!/\s/.test(word)) return word;
     throw new FieldError("a word contains a non-ASCII space: type it again");
   }
 
   last(): string {
     this.rejectCurlyQuote();
-    if (!/^["']/.test(this.rest)) return this.take(/^(.*)$/s);
-    const value = this.quoted();
+    const value = /^["']/.test(this.rest) ? this.quoted() : this.take(plainWord);
     if (this.isAtEnd) return value;
-    throw new FieldError("text follows the quoted value: put quotes around all of it");
+    throw new FieldError(
+      "text follows the value: a line has no options or comments, and a value with spaces needs quotes",
+    );
   }
 
   private rejectCurlyQuote(): void {

@@ -27,7 +27,7 @@ describe("proa kv batch", () => {
   test("accepts space-separated lines", () =>
     withNode(async (batch) => {
       const finished = await batch(
-        '# two keys\nput a 1\nput "b c" two  words\nget a\nget "b c"\nput a\nget b c\n{"op":"del","key":"a","key":"b"}',
+        '# two keys\nput a 1\nput "b c" "two  words"\nget a\nget "b c"\nput a\nget b c\n{"op":"del","key":"a","key":"b"}',
       );
       expect(finished.stdout.split("\n")).toEqual([
         "ok rev=2",

@@ -15,13 +15,13 @@ test("lines are parsed into comparisons and operations", () => {
   const lines = [
     "# moves a to b",
     "",
-    "if value a = one two",
+    "if value a = 'one two'",
     "if mod_revision a < 7",
     "if exists b",
     "if\tmissing\tkey with blanks",
-    "then put b one two",
+    "then put b 'one two'",
     "then\tput\tkey with blanks\t\\x00\\t",
-    "then put-lease 7 c a b",
+    "then put-lease 7 c 'a b'",
     "if lease c = 0",
     'if every value "jobs/a b/" = done',
     "if every mod_revision jobs/ < 7",
@@ -103,9 +103,11 @@ test("a quoted value is the text between its quotes", () => {
     (txnOfLines(line)["then"] as readonly Record<string, unknown>[])[0]?.["value"];
   expect(valueOf('then put a "  x \\"y\\" \\x41 "')).toBe('  x "y" A ');
   expect(valueOf(String.raw`then put a 'C:\temp\new'`)).toBe(String.raw`C:\temp\new`);
-  expect(valueOf('then put a {"b": "c d"}')).toBe('{"b": "c d"}');
-  expect(valueOf(`then put a it's 5" wide`)).toBe(`it's 5" wide`);
-  expect(refusal('then put a "x" and "y"')).toContain("follows the quoted value");
+  expect(valueOf(`then put a '{"b": "c d"}'`)).toBe('{"b": "c d"}');
+  expect(valueOf('then put a {"b":"c"}')).toBe('{"b":"c"}');
+  for (const line of ["then put a 1 --lease 3", "else put-lease 7 a 1\t# note", "if value a = 1 # note"])
+    expect(refusal(line), line).toContain("a value with spaces needs quotes");
+  expect(refusal('then put a "x" and "y"')).toContain("follows the value");
   expect(refusal('then put a "x')).toContain("is not closed");
   expect(refusal(String.raw`then put a C:\temp\new`)).toContain("is a Windows path");
   expect(refusal("then put\u00a0lock mine")).toContain("contains a non-ASCII space");
