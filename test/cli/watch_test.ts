@@ -85,6 +85,7 @@ describe("proa kv watch", () => {
       expect((await next("1")).stdout).toBe("2\tput\ta\t1\n");
       expect(jsonObject(readFileSync(cursor, "utf8"))).toEqual({
         revision: 2,
+        keys: { start: "" },
         history: expect.stringMatching(/^\w{32}\/0$/),
         lineage: expect.stringMatching(/^\w{32}$/),
       });
@@ -103,6 +104,17 @@ describe("proa kv watch", () => {
         2,
         `proa: error: Cannot use ${cursor} as a cursor: it is not {"revision":N}`,
       ]);
+    }));
+
+  test("a watch rejects the cursor of other keys", () =>
+    withNode(async (watch, _client, directory) => {
+      const cursor = join(directory, "cursor");
+      const next = (keys: string) => watch(...keys.split(" "), "--cursor", cursor, "--count", "1", "-q");
+      writeFileSync(cursor, '{"revision":1,"keys":{"start":"a","end":"b"}}');
+      for (const keys of ["--prefix b", "a", "--start a"])
+        expect(await next(keys), keys).toMatchObject({ status: 2, stderr: expect.stringContaining("other keys") });
+      expect((await next("--prefix a")).stdout).toBe("2\tput\ta\t1\n");
+      expect((await next("--start a --end b")).stdout).toBe("4\tput\ta\t2\n");
     }));
 
   test("a cursor repeats a revision or an initial state that was handled only in part", () =>
@@ -142,6 +154,7 @@ describe("proa kv watch", () => {
       expect(first.stderr).toContain("The watch stopped: the command exited with 1 on revision 5");
       expect(jsonObject(readFileSync(cursor, "utf8"))).toEqual({
         revision: 4,
+        keys: { key: "a" },
         history: expect.stringMatching(/^\w{32}\/0$/),
         lineage: expect.stringMatching(/^\w{32}$/),
       });

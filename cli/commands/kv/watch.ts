@@ -9,7 +9,7 @@ import { jsonLine, out } from "../../output/output.ts";
 import { kvCommand, meantPrefix } from "./hints.ts";
 import { keyOrRange } from "./range.ts";
 import type { EventHandler } from "./watch_exec.ts";
-import { Cursor } from "./watch_cursor.ts";
+import { Cursor, type WatchedKeys } from "./watch_cursor.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import type { WatchSelection } from "../../../src/client/calls.ts";
@@ -59,7 +59,7 @@ export async function watch(typed: RequestOf<"kv watch">, context: Context): Pro
     noteCommand([`${reason}; to watch all keys under the prefix: `, command], context);
   }
   const { timeoutMs } = context.globals;
-  const cursor = request.cursor === undefined ? null : new Cursor(request.cursor);
+  const cursor = request.cursor === undefined ? null : new Cursor(request.cursor, selection);
   const timeout = timeoutMs === null ? undefined : AbortSignal.timeout(timeoutMs);
   const timeoutError = new ProaError("WAIT_TIMEOUT", `The watch timed out after ${String(timeoutMs)} ms (--timeout)`);
   // Signals are not handled while a write to a pipe blocks.
@@ -149,7 +149,7 @@ async function follow(
   }
 }
 
-function selectionOf(request: WatchRequest): { readonly key: Uint8Array } | { readonly start?: Uint8Array } {
+function selectionOf(request: WatchRequest): WatchedKeys {
   const selected = keyOrRange(request, "watch");
   if (selected === null || "key" in selected) return selected ?? {};
   return { start: selected.start, ...(selected.end && { end: selected.end }) };

@@ -1,11 +1,16 @@
 /** Stores a watcher's position in a file, so that a later run can resume there. */
 import { statSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { jsonLine } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
 import { isCount } from "../../../src/lib/json.ts";
 import { readJsonObject } from "../../../src/host/state_file.ts";
 import { HistoryPin } from "../../../src/client/history_pin.ts";
+import { jsonBytes } from "../../../src/lib/key_text.ts";
+
+/** The keys of a watch: one key, or a range. */
+export type WatchedKeys = { readonly key: Uint8Array } | { readonly start?: Uint8Array; readonly end?: Uint8Array };
 
 /** The maximum age of the saved revision, in milliseconds. Events of this period are repeated after a power cut. */
 const saveIntervalMs = 100;
@@ -13,13 +18,19 @@ const saveIntervalMs = 100;
 export class Cursor {
   /** The history to which the revision belongs. Compatibility (0.3.0): a cursor names none. */
   readonly pin: HistoryPin;
+  /** The watched keys as JSON. The revision says nothing about the events of other keys. */
+  private readonly keys: object;
   private revision: number | null;
   private isDirty = false;
   private isSaveScheduled = false;
 
-  /** Throws USAGE if the file is not a cursor. */
-  constructor(private readonly path: string) {
-    const saved = readCursor(path);
+  /** Throws USAGE if the file is not a cursor, or is the cursor of other keys. */
+  constructor(
+    private readonly path: string,
+    watched: WatchedKeys,
+  ) {
+    this.keys = keysJson(watched);
+    const saved = readCursor(path, this.keys);
     this.revision = saved?.revision ?? null;
     this.pin = saved?.pin ?? new HistoryPin();
     process.on("exit", () => this.save());
@@ -49,17 +60,32 @@ export class Cursor {
   save(): void {
     if (!this.isDirty) return;
     const { id, lineage } = this.pin;
-    const content = jsonLine({ revision: this.revision, history: id ?? undefined, lineage: lineage ?? undefined });
+    const content = jsonLine({
+      revision: this.revision,
+      history: id ?? undefined,
+      lineage: lineage ?? undefined,
+      keys: this.keys,
+    });
     this.isDirty = false; // a failure ends the command, and must not be repeated at exit
     replaceFile(this.path, content, { isVolatile: true });
   }
 }
 
-function readCursor(path: string): { readonly revision: number; readonly pin: HistoryPin } | null {
+function keysJson(watched: WatchedKeys): object {
+  if ("key" in watched) return jsonBytes("key", watched.key);
+  const { start = new Uint8Array(), end } = watched;
+  return { ...jsonBytes("start", start), ...(end && jsonBytes("end", end)) };
+}
+
+function readCursor(path: string, watchedKeys: object): { readonly revision: number; readonly pin: HistoryPin } | null {
   const status = statSync(path, { throwIfNoEntry: false });
   if (status === undefined) return null;
   const object = status.isFile() ? readJsonObject(path) : null; // a pipe would never end
-  const { revision, history, lineage } = object ?? {};
+  const { revision, history, lineage, keys = watchedKeys } = object ?? {};
+  if (isCount(revision) && !isDeepStrictEqual(keys, watchedKeys))
+    throw new ProaError("USAGE", `Cannot use ${path} as a cursor: it belongs to a watch of other keys`, {
+      hint: "give each watch its own cursor file",
+    });
   const textOf = (field: unknown): string | null => (typeof field === "string" ? field : null);
   if (isCount(revision)) return { revision, pin: new HistoryPin(textOf(history), textOf(lineage)) };
   throw new ProaError("USAGE", `Cannot use ${path} as a cursor: it is not {"revision":N}`, {
