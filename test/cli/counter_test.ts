@@ -35,7 +35,7 @@ test("a counter keeps its lease, and a non-integer value is left unchanged", () 
     expect((await client.get("t"))?.lease).toBe(lease);
     for (const [value, says] of [
       ["9223372036854775807", "9223372036854775808 has more than 64 bits"],
-      ["5\n", "its value is not an integer without blanks, separators or leading zeros"],
+      ["5 \n", "its value is not an integer without blanks, separators or leading zeros"],
       ["", "its value is not an integer"],
       ["hunter2", "its value is not an integer"],
       ["007", "its value is not an integer without blanks, separators or leading zeros"],
@@ -43,8 +43,13 @@ test("a counter keeps its lease, and a non-integer value is left unchanged", () 
       await client.put("t", value);
       const refused = await kv("incr", "t");
       expect([refused.status, refused.stderr.split("\n")[0]]).toEqual([6, `proa: error: Cannot add to t: ${says}`]);
+      expect(refused.stderr).not.toContain("proa kv put");
       expect((await client.get("t"))?.text).toBe(value);
     }
+    await client.put("t", "41\n");
+    expect((await kv("incr", "t")).stdout).toBe("42\n");
+    await client.put("t", "41\r\n");
+    expect(await client.incr("t")).toBe(42);
   }));
 
 test("ls --count counts keys, and get --default prints the default for a missing key", () =>

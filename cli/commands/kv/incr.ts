@@ -76,7 +76,7 @@ function sum(key: Uint8Array, counter: Counter, by: bigint): string | ProaError 
     ? `${String(next)} has more than 64 bits`
     : `its value is not an integer${formNote(counter.value)}`;
   return new ProaError("PRECONDITION_FAILED", `Cannot add to ${displayKey(key)}: ${reason}`, {
-    hint: ["write a number first, without spaces or a newline: ", kvCommand("put", typedKey(key), [], ["0"])],
+    hint: ["check the value, and correct it with a put: ", kvCommand("get", typedKey(key))],
     revision: counter.modRevision,
   });
 }

@@ -186,7 +186,7 @@ export async function replace(
 
 /** The value of a counter, a decimal 64-bit integer; null for any other value. */
 export function counterValue(value: Uint8Array): bigint | null {
-  const text = utf8Text(value) ?? "";
+  const text = (utf8Text(value) ?? "").replace(/\r?\n$/, ""); // as in `echo 41 | proa put KEY -`
   const number = /^(0|-?[1-9]\d{0,18})$/.test(text) ? BigInt(text) : null;
   return number !== null && BigInt.asIntN(64, number) === number ? number : null;
 }
