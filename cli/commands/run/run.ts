@@ -201,7 +201,10 @@ function variablesOf(
     const words = Buffer.from(key).toString().slice(prefix.length).replace(/^\//, "").replace(/\W/gu, "_");
     if (words === "") throw invalid("no name is left without the prefix");
     const name = (envPrefix + (keepCase ? words : words.toUpperCase())).replace(/^\d/, "_$&");
-    if (reservedVariables.test(name)) throw invalid(`${name} is reserved; rename the key, or use --env-prefix`);
+    // Such a variable could send the program's own commands to another space or cluster.
+    const isOfProa = name.startsWith("PROA_") && !envPrefix.startsWith("PROA_");
+    if (isOfProa || reservedVariables.test(name))
+      throw invalid(`${name} is reserved; rename the key, or use --env-prefix`);
     const other = keys.get(name);
     if (other !== undefined) throw invalid(`${escapeBytes(other)} also gives ${name}`);
     if (name.length + value.length > variableBytesMax)
