@@ -6,7 +6,7 @@ import { anonymous, type Context, createContext, type Environment, type Globals 
 import { type GlobalInput, resolveGlobals } from "./parser/global_options.ts";
 import { connectionSettings, globalsInContext } from "./client/contexts.ts";
 import { errorReport, isNegativeAnswer } from "./output/error_report.ts";
-import { traitsOf } from "./parser/command.ts";
+import { type ArgumentSpecs, type Command, type Input, type OptionSpecs, traitsOf } from "./parser/command.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { rejectReturnsInVariables } from "./parser/carriage_returns.ts";
 import { err, out, stdoutReader, warn, warnings } from "./output/output.ts";
@@ -20,6 +20,8 @@ import { ProaError, unlessFailed, errorWithout } from "../src/lib/errors.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import { connectionVariable, needsConnectionVariable, readContexts } from "../src/client/contexts.ts";
 import { parentVariable, withParentTarget } from "../src/client/parent_command.ts";
+import { rejectContradictedContext, rejectEmptyVariables } from "../src/client/variable_conflicts.ts";
+import { coversAllSpaces } from "../src/lib/connected_command.ts";
 import type { Authentication } from "../src/client/credentials.ts";
 import { misplacedSecrets } from "./parser/misplaced_secrets.ts";
 import { secretsIn } from "../src/lib/secrets.ts";
@@ -80,6 +82,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         ...(command.inSpace !== true && { PROA_SPACE: "" }),
       };
       const given = resolveGlobals(globals, { ...env, ...ignoredVariables });
+      if (traits.connects) checkVariables(invocation, globals, env);
       const isInContext = globals.context !== undefined || traits.connects;
       const resolve = (): Globals => (isInContext ? globalsInContext(given, env, globals.context) : given);
       const request = { env, name: globals.context };
@@ -133,6 +136,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       );
     case "help":
       out(await requireHelpPage(invocation.path, processContext.env));
+      if (invocation.failure !== undefined) throw invocation.failure;
       return;
     case "missingVerb":
       if (!processContext.wantsJson() && invocation.path.length === 0) {
@@ -154,6 +158,22 @@ function withParentFlags(
 ): GlobalInput {
   if (!env[parentVariable] || !traitsOf(command, input).connects || input.options["data"] !== undefined) return globals;
   return { ...globals, ...withParentTarget(globals, env, command.inSpace === true) };
+}
+
+/** Throws USAGE if a variable would redirect the command. `globals` include the flags of the parent. */
+function checkVariables(
+  { command, input, globals: typed }: Extract<Invocation, { readonly kind: "run" }>,
+  globals: GlobalInput,
+  env: Environment,
+): void {
+  const readsSpace = command.inSpace === true && !coversAllSpaces({ command: ["proa", ...command.path] });
+  const variables = readsSpace ? env : { ...env, PROA_SPACE: undefined };
+  if (command.readsOnly !== true || startsProgram(command, input)) rejectEmptyVariables(globals, variables);
+  rejectContradictedContext({ ...globals, context: typed.context }, variables);
+}
+
+function startsProgram({ programIn = "" }: Command, { args, options }: Input<ArgumentSpecs, OptionSpecs>): boolean {
+  return { ...args, ...options }[programIn] !== undefined;
 }
 
 /** A command that does not connect to the selected cluster gets no credentials, even if it starts a cluster of its own. */
@@ -179,8 +199,8 @@ async function selectionFor(
 ): Promise<Selection> {
   if (globals.clusterId === undefined) return { env, note: null };
   // A program that reads the variables itself would not follow its command to a context that only the search has chosen.
-  const startsProgram = { ...input.args, ...input.options }[command.programIn ?? ""] !== undefined;
-  if (startsProgram && globals.endpoints === undefined && globals.context === undefined) return { env, note: null };
+  if (startsProgram(command, input) && globals.endpoints === undefined && globals.context === undefined)
+    return { env, note: null };
   return (await import("./client/required_cluster.ts")).selectConnection(globals.clusterId, globals, env);
 }
 

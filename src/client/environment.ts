@@ -7,6 +7,7 @@ import { invalidCall } from "./outcomes.ts";
 import { withParentTarget } from "./parent_command.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
 import { contextName } from "./options.ts";
+import { rejectContradictedContext, rejectEmptyVariables } from "./variable_conflicts.ts";
 
 /**
  * The options of `connectFromEnv`. An option that is left out comes from the environment before its default applies.
@@ -30,6 +31,8 @@ export function optionsFromEnvironment(
     { context, endpoints: options.endpoints, ca: options.tls?.ca, space: options.space },
     env,
   );
+  rejectEmptyVariables(target, env);
+  rejectContradictedContext({ ...target, context }, env);
   const given = {
     endpoints: target.endpoints ?? (listed === undefined ? undefined : splitEndpoints(listed)),
     ca: target.ca ?? variable("CA"),

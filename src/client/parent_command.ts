@@ -105,7 +105,8 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
   });
 }
 
-function parentIn(env: Variables): Parent | null {
+/** Null outside a job. Throws USAGE for a value that proa has not written. */
+export function parentIn(env: Variables): Parent | null {
   const text = env[parentVariable];
   if (text === undefined || text === "") return null;
   const parent = parseJson(Buffer.from(text));

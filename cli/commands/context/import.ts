@@ -1,14 +1,14 @@
 /** `proa context import`: saves a connection file as a context. Contacts no cluster. */
 import { checkCertificates, connectionSummary } from "./connection_details.ts";
 import { checkReplacement } from "./renewal.ts";
-import { warnIfOverridden } from "./subcommands.ts";
 import { changeContexts, withImportedContext } from "../../client/context_store.ts";
 import type { Context } from "../../context.ts";
 import { readText } from "../../input/text_file.ts";
 import { escapeControls } from "../../output/escape.ts";
 import type { RequestOf } from "../index.ts";
 import { parseConnection } from "../../../src/client/connection_file.ts";
-import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
+import { overrideOfCurrent } from "../../../src/client/variable_conflicts.ts";
+import { hintText, proa, ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 
 /** A CA file may be a whole trust store. Bytes. */
 const fileBytesMax = 8 * 1024 * 1024;
@@ -44,5 +44,7 @@ export function importContext({ file, replace, ...request }: RequestOf<"context 
   if (space !== connection.space)
     output.note(`the context keeps its space ${String(space)}; to change that, export with --space`);
   for (const note of notes) output.note(escapeControls(note));
-  if (current) warnIfOverridden(context);
+  // The next command reports an unusable variable itself.
+  const variable = current ? unlessFailed(() => overrideOfCurrent(after, env)) : null;
+  if (variable !== null) output.note(`warning: ${variable} is set and overrides the current context`);
 }

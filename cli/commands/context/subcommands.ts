@@ -2,13 +2,16 @@
 import { connectionSettings } from "../../client/contexts.ts";
 import { changeContexts, usesImportedFiles, withoutContext, withSavedContext } from "../../client/context_store.ts";
 import { securityOf } from "../../client/security.ts";
-import type { Context } from "../../context.ts";
+import type { Context, Environment } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
-import { connectionVariable, contextNamed, type Contexts, readContexts } from "../../../src/client/contexts.ts";
+import { contextNamed, type Contexts, readContexts } from "../../../src/client/contexts.ts";
+import { parentVariable } from "../../../src/client/parent_command.ts";
+import { overrideOfCurrent } from "../../../src/client/variable_conflicts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { unsetCommand } from "../../../src/lib/shell_quote.ts";
 
 export async function add(request: RequestOf<"context add">, context: Context): Promise<void> {
   const { env, globals, output, runtime } = context;
@@ -24,7 +27,11 @@ export async function add(request: RequestOf<"context add">, context: Context): 
   await security.materialFor(endpoints[0] ?? ""); // reports unusable certificate files before they are saved
   const secret = rest.user === undefined ? { token } : { password };
   const saved = { endpoints, ...rest, ...secret };
-  const after = changeContexts({ env, runtime }, (all) => withSavedContext(rejectTaken(all), name, saved, request));
+  const after = changeContexts({ env, runtime }, (all) => {
+    const changed = withSavedContext(rejectTaken(all), name, saved, request);
+    if (request.use) rejectOverride(changed, env);
+    return changed;
+  });
   const current = after.current === name;
   output.confirmation({ name, current }, `added context ${name}${current ? " (current)" : ""}`);
 }
@@ -32,16 +39,22 @@ export async function add(request: RequestOf<"context add">, context: Context): 
 export function use({ name, none }: RequestOf<"context use">, { env, output, runtime }: Context): void {
   if (none === (name !== undefined)) throw usageError("context use", "give either a name or --none");
   changeContexts({ env, runtime }, (all) => {
-    if (name !== undefined) contextNamed(all, name);
-    return { ...all, current: name ?? null };
+    const changed = { ...all, current: name ?? null };
+    rejectOverride(changed, env);
+    return changed;
   });
   output.confirmation({ current: name ?? null }, name === undefined ? "using no context" : `using context ${name}`);
-  warnIfOverridden({ env, output });
 }
 
-export function warnIfOverridden({ env, output }: Pick<Context, "env" | "output">): void {
-  const variable = ["PROA_ENDPOINTS", "PROA_CONTEXT", connectionVariable].find((each) => env[each]);
-  if (variable !== undefined) output.note(`warning: ${variable} is set and overrides the current context`);
+/** Throws USAGE if the current context does not exist, or if the next command of this shell would not use it. */
+function rejectOverride(all: Contexts, env: Environment): void {
+  const variable = overrideOfCurrent(all, env);
+  if (variable === null) return;
+  const isJob = variable === parentVariable;
+  const source = isJob ? "the proa command that started this job" : variable;
+  throw new ProaError("USAGE", `Cannot change the current context: ${source} would override it`, {
+    hint: isJob ? "give the commands of the job --context" : `first run: ${unsetCommand(variable)}`,
+  });
 }
 
 export function ls(_request: unknown, { env, output }: Context): void {

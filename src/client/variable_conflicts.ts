@@ -1,0 +1,75 @@
+/** Finds the variables that would send a command to another cluster or space than the user has meant. */
+import { listsEndpoint, splitEndpoints } from "../api/endpoints.ts";
+import { ProaError } from "../lib/errors.ts";
+import { unsetCommand } from "../lib/shell_quote.ts";
+import { parseConnection } from "./connection_file.ts";
+import { connectionVariable, contextNamed, type Contexts, readContexts } from "./contexts.ts";
+import type { SavedContext, Variables } from "./contexts.ts";
+import { parentIn, parentVariable, type Target } from "./parent_command.ts";
+
+/**
+ * Throws USAGE if PROA_SPACE or PROA_CONTEXT is empty and nothing else decides in its place. `export PROA_SPACE=$UNSET` must
+ * not select the default.
+ */
+export function rejectEmptyVariables(target: Target, env: Variables): void {
+  const isEmpty = (name: string): boolean => env[name]?.trim() === "";
+  const refusal = (name: string, subject: string): ProaError =>
+    new ProaError("USAGE", `Cannot use ${name}: it is empty`, {
+      hint: `set it to the name of a ${subject}; to connect without it, run: ${unsetCommand(name)}`,
+    });
+  const { context, endpoints, clusterId, space } = target;
+  const cluster =
+    context ?? endpoints ?? clusterId ?? valueOf("PROA_ENDPOINTS", env) ?? valueOf(connectionVariable, env);
+  if (isEmpty("PROA_CONTEXT") && cluster === undefined) throw refusal("PROA_CONTEXT", "context");
+  if (!isEmpty("PROA_SPACE") || space !== undefined) return;
+  if (context === undefined || contextNamed(readContexts(env), context).space === undefined)
+    throw refusal("PROA_SPACE", "space");
+}
+
+/** Throws USAGE if a variable contradicts the context that `target` names, and no other field of `target` decides. */
+export function rejectContradictedContext({ context, endpoints, clusterId, space }: Target, env: Variables): void {
+  // Variables beside PROA_CONTEXT are meant for that context, as in `proa shell`.
+  if (context === undefined || context === valueOf("PROA_CONTEXT", env)) return;
+  const saved = readContexts(env).contexts.get(context);
+  if (saved === undefined) return; // `proa wait` waits for such a context
+  const variable = contradictionOf(saved, {
+    ...env,
+    ...((endpoints ?? clusterId) !== undefined && { PROA_ENDPOINTS: undefined }),
+    ...(space !== undefined && { PROA_SPACE: undefined }),
+  });
+  if (variable === null) return;
+  const [subject, flag] = variable === "PROA_SPACE" ? ["space", "--space"] : ["cluster", "--endpoints"];
+  throw new ProaError("USAGE", `Cannot choose a ${subject}: ${variable} contradicts the context ${context}`, {
+    hint: `name the ${subject} with ${flag}, or run: ${unsetCommand(variable)}`,
+  });
+}
+
+/** The variable that would lead a command without flags elsewhere than to the current context; null if there is none. */
+export function overrideOfCurrent(all: Contexts, env: Variables): string | null {
+  const saved = all.current === null ? null : contextNamed(all, all.current);
+  const parent = parentIn(env);
+  if (parent !== null && parent.context !== all.current) return parentVariable;
+  if ((valueOf("PROA_CONTEXT", env) ?? all.current) !== all.current) return "PROA_CONTEXT";
+  const text = valueOf(connectionVariable, env);
+  if (text !== undefined) {
+    const { endpoints, space = "default" } = parseConnection(text, `use ${connectionVariable}`);
+    if (saved === null || !listsAll(saved, endpoints) || space !== (saved.space ?? "default"))
+      return connectionVariable;
+  }
+  return saved === null ? null : contradictionOf(saved, env);
+}
+
+/** A context without a space leaves that choice to PROA_SPACE. */
+function contradictionOf(saved: SavedContext, env: Variables): "PROA_ENDPOINTS" | "PROA_SPACE" | null {
+  const listed = valueOf("PROA_ENDPOINTS", env);
+  if (listed !== undefined && !listsAll(saved, splitEndpoints(listed))) return "PROA_ENDPOINTS";
+  return saved.space === undefined || saved.space === (valueOf("PROA_SPACE", env) ?? saved.space) ? null : "PROA_SPACE";
+}
+
+function listsAll(saved: SavedContext, endpoints: readonly string[]): boolean {
+  return endpoints.every((endpoint) => listsEndpoint(saved.endpoints, endpoint));
+}
+
+function valueOf(name: string, env: Variables): string | undefined {
+  return env[name]?.trim() || undefined;
+}
