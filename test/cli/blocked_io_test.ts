@@ -103,7 +103,8 @@ test("input and output that arrive in time are complete", () =>
     const script = `set -e
       cat large | (p kv put a -)
       cat large >unused & (p kv put b @unused)
-      : >unused & (p kv put c @unused)
+      : >unused & (p kv put c @unused 2>&1) | grep -q "the pipe is empty"
+      (p kv put c "")
       (p kv get a --raw) | cmp - large`;
     expect(await outcomeOf(script, { endpoint, launcher, timeout: "1m" })).toEqual([0, ""]);
     const values = await Promise.all([..."abc"].map(async (key) => Buffer.from((await client.get(key)).value)));

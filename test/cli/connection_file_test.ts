@@ -124,7 +124,9 @@ test("PROA_CONNECTION never falls back to another cluster, and local commands ig
     }
     const both = commandsWith({ env: { HOME, PROA_CONNECTION: sample, PROA_CONTEXT: "saved" } });
     expect(await both("proa put a 1")).toMatch(/PROA_CONNECTION and PROA_CONTEXT are both set\n.*\nexit 2$/);
-    expect(await run(`PROA_CONNECTION=${base64(sample)} proa context use saved`)).toContain("PROA_CONNECTION is set");
+    expect(await run(`PROA_CONNECTION=${base64(sample)} proa context use saved`)).toContain(
+      "PROA_CONNECTION would override it",
+    );
 
     const endpointsOf = (env: Variables, context?: string): unknown =>
       optionsFromEnvironment({ context }, { HOME, ...env }).endpoints;

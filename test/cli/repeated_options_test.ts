@@ -40,7 +40,18 @@ test("every option with different values accumulates or is rejected", () => {
 });
 
 test("an empty value never selects a default", async () => {
-  const meaningful = ["prefix", "start", "end", "key", "search", "value", "default", "keyColumn", "valueColumn"];
+  const meaningful = [
+    "prefix",
+    "start",
+    "end",
+    "key",
+    "search",
+    "value",
+    "default",
+    "keyColumn",
+    "valueColumn",
+    "message",
+  ];
   for (const { command, name } of options.filter(({ name, spec }) => !meaningful.includes(name) && !spec.valueOptional))
     expect(() => parseWith(command, name, [""]), `${command.path.join(" ")} ${name}`).toThrow(/"": |empty/);
   for (const line of ["lock '' -- true", "locks ''", "context use ''", "backup ls ''", "get a --context ''"])

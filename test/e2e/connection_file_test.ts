@@ -236,7 +236,8 @@ test.skipIf(noTerminal !== null)(
     await laptop.fails(`proa get x -e https://${a.service}`, 8, "proa context import");
     await laptop.ok(`proa context import ${a.home}/ada.json --name ada`);
     const alias = a.service.replace("127.0.0.1", "localhost");
-    await laptop.fails(`proa whoami -e ${alias}`, 8, "--context ada");
+    await laptop.fails(`proa whoami -e ${a.service.replace("127.0.0.1", "127.1")}`, 8, "--context ada");
+    expect(await laptop.ok(`proa whoami -e ${alias}`)).toContain("ada");
     expect(await laptop.ok(`proa whoami -e ${alias} --context ada`)).toContain("ada");
 
     const atTerminal = (host: Host, line: string): Promise<string> =>

@@ -96,7 +96,8 @@ shellTest("the printed commands for a key of any bytes act on that key, in its s
       expect(await stored()).toBe("c");
       await paste((await kv("history", `--prefix=${typed}/`)).split("\n")[0]);
       expect(await stored()).toBe("abc");
-      await paste(await kv("incr", "--", `${typed}/a`));
+      expect((await paste(await kv("incr", "--", `${typed}/a`))).trimEnd()).toBe("a");
+      await client.put(all[0], "0");
       expect(await stored()).toBe("0bc");
       const scope = { space: "team", key: null, prefix: stem.toString("latin1") };
       await paste(`${hintText(revisionCommand("revert", scope, await client.revision()))} --endpoints ${endpoint}`);
