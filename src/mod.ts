@@ -30,8 +30,8 @@ export interface NodeHandle {
 /**
  * Starts a node that serves until it is stopped. If startup fails, throws a {@link ProaError} and leaves nothing
  * running. A later disk failure raises an uncaught exception that ends the process, because the node can no longer
- * guarantee durability. A start that omits `tls` or `clusterKeyFile` inherits them from the data directory, unless it
- * passes `insecure`. Without `tls` or `insecure`, a node listens only on loopback.
+ * guarantee durability. A start that omits `tls` or `clusterKeyFile` inherits them from the data directory, and `null`
+ * drops them. Without `tls` or `insecure`, a node listens only on loopback.
  */
 export function startNode(options: NodeOptions): Promise<NodeHandle> {
   return start(options).catch(failWithoutSecretsOf(options));

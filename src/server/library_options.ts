@@ -20,21 +20,21 @@ export async function startOptionsOf(options: NodeOptions): Promise<StartOptions
     });
   }
   const limits = { ...defaultLimits, electionTimeoutMs, heartbeatMs };
-  const { tls, listen, listenService } = options;
+  const { tls, clusterKeyFile, listen, listenService } = options;
   return {
     id,
     servers,
     cluster,
     limits,
     transport: options.transport,
-    clusterKeyFile: options.clusterKeyFile,
+    clusterKeyFile: clusterKeyFile ?? undefined,
     allowedHosts: options.allowedHosts,
     etcdPort: options.etcdPort,
     etcdSpace: options.etcdSpace,
     etcd: options.etcd,
     existing: options.existing,
     insecure: options.insecure,
-    forgets: options.insecure === true ? "credentials" : undefined,
+    forgets: { ...(tls === null && { cert: true }), ...(clusterKeyFile === null && { clusterKeyFile: true }) },
     cert: tls?.cert,
     key: tls?.key ?? undefined,
     ca: tls?.ca ?? undefined,

@@ -29,28 +29,30 @@ export interface BaseNodeOptions {
   readonly data: string;
   /** Fails unless `data` holds a node, so that a volume that is not mounted never becomes a new cluster. */
   readonly existing?: boolean;
-  /**
-   * Allows the node to serve other hosts without TLS or credentials. The directory remembers that while the node needs it.
-   * The start then has only the given `tls` and `clusterKeyFile`, and does not inherit them from the last start.
-   */
+  /** Allows the node to serve other hosts without TLS or credentials. The directory remembers that while the node needs it. */
   readonly insecure?: boolean;
   /** The peer transport, which must be the same on all nodes. Default: `tcp`. */
   readonly transport?: "tcp" | "udp";
-  /** A file with the secret that all nodes share. Without it or `tls`, peers are not authenticated. */
-  readonly clusterKeyFile?: string;
+  /**
+   * A file with the secret that all nodes share. Without it or `tls`, peers are not authenticated. Default: the file of the
+   * last start. `null` drops that file.
+   */
+  readonly clusterKeyFile?: string | null;
   /**
    * Enables TLS on both ports (for peers, with the `tcp` transport), using a node certificate signed by the CA. `cert`
-   * is that certificate. Changed files are reloaded. Default: plain HTTP and TCP, which require loopback addresses
-   * or `insecure`.
+   * is that certificate. Changed files are reloaded. Default: the settings of the last start. `null` drops those
+   * settings. Plain HTTP and TCP require loopback addresses or `insecure`.
    *
    * The `mode` `both` is for a migration: it also accepts plain connections, and uses them for nodes without TLS.
    * `clientCertificates` says whether clients must present a certificate.
    */
-  readonly tls?: TlsFiles & {
-    readonly cert: string;
-    readonly mode?: "required" | "both";
-    readonly clientCertificates?: "required" | "optional";
-  };
+  readonly tls?:
+    | (TlsFiles & {
+        readonly cert: string;
+        readonly mode?: "required" | "both";
+        readonly clientCertificates?: "required" | "optional";
+      })
+    | null;
   /** Host names that browsers and load balancers may use besides those in `servers`, such as `kv.example.org`. */
   readonly allowedHosts?: readonly string[];
   /** How long a follower waits for its leader before it starts an election, in milliseconds. Default: 1000. */

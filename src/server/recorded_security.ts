@@ -61,7 +61,7 @@ type GivenSettings = Partial<Record<NodeSettingName, unknown>>;
 
 /** Adds the recorded options that a start omits, and reads the key. Throws USAGE if the start would be less secure. */
 export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
-  const stored = given.forgets !== undefined ? {} : readRecord(given.data);
+  const stored = forgetsTls(given) ? {} : readRecord(given.data);
   const options = { ...given, ...inheritedSecurity(given) };
   const { transport = "tcp", clusterKeyFile: keyFile, mtu } = options;
   if (
@@ -91,6 +91,10 @@ export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
   return settings;
 }
 
+function forgetsTls({ forgets }: StartOptions): boolean {
+  return forgets === "all" || forgets?.cert === true;
+}
+
 /** The recorded options that a start with the options `given` inherits. Throws DATA_CORRUPT. */
 export function inheritedSecurity(
   given: SecurityOptions & Pick<StartOptions, "data" | "forgets" | "servers" | "advertise" | "join" | "etcdMember">,
@@ -101,7 +105,7 @@ export function inheritedSecurity(
     ...settingsIn(given),
     servers: given.servers.length > 0 ? given.servers : undefined,
     ...(etcdMember !== undefined && { cert: true, insecure: false }), // etcd's flags state all certificates
-    ...(forgets === "credentials" && { cert: true, clusterKeyFile: true }),
+    ...forgets,
   });
   return settingsAs("option", inherited);
 }
@@ -139,8 +143,8 @@ export function keepsServicePort(data: string, { replicate, service }: Server): 
 
 /** Requires the lock of the data directory. */
 export function recordSecurity(settings: NodeSettings, hasServicePort: boolean, logger: Logger): void {
-  const { data, etcdMember, forgets } = settings;
-  const kept = forgets !== undefined ? [] : protectionsIn(readRecord(data));
+  const { data, etcdMember } = settings;
+  const kept = forgetsTls(settings) ? [] : protectionsIn(readRecord(data));
   const protections = etcdMember === undefined ? kept : protectionsOf(etcdMember);
   const etcdFields = {
     ...(protections.length > 0 && { [protectionsKey]: protections.join() }),

@@ -30,8 +30,8 @@ export interface StartOptions extends SettingOptions {
   /** The `Authorization` header and the timeout for requests to the addresses in `join`. */
   readonly joinAuthorization?: string | undefined;
   readonly joinTimeoutMs?: number | undefined;
-  /** The recorded security settings that this start does not inherit. `credentials` are the TLS settings and the cluster key. */
-  readonly forgets?: "all" | "credentials" | undefined;
+  /** The recorded security settings that this start does not inherit. `cert` stands for all TLS settings. */
+  readonly forgets?: "all" | { readonly cert?: true; readonly clusterKeyFile?: true } | undefined;
   /** Recorded together with the security settings. */
   readonly startRecord?: StartRecord | undefined;
   readonly managed?: ManagedOptions;

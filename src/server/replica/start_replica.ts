@@ -205,7 +205,7 @@ function checkOptions(options: ReplicaOptions): void {
   check(Number.isInteger(snapshotEntries) && snapshotEntries > 0, "snapshotEntries must be a positive integer");
   for (const name of ["onApplied", "onRestored"] as const)
     check(["undefined", "function"].includes(typeof options[name]), `${name} must be a function`);
-  if (tls === undefined) return;
+  if (tls === undefined || tls === null) return;
   checkOptionNames(tls, ["ca", "cert", "key", "mode", "clientCertificates"]);
   check(typeof tls.cert === "string", "tls.cert must be the path of a certificate");
   const { mode = "required", clientCertificates = "required" } = tls;

@@ -21,6 +21,8 @@ interface Start {
   readonly existing?: boolean;
   readonly tls?: boolean;
   readonly insecure?: boolean;
+  /** Drops TLS and the cluster key. */
+  readonly drops?: boolean;
   readonly clusterKeyFile?: string;
 }
 
@@ -34,7 +36,7 @@ const entryPoints: Record<string, (start: Start) => Promise<Stop>> = {
     spawnNode(start, [
       ...["node", "start", "--id", "1", "--data", "data"],
       ...(start.existing ? ["--existing"] : []),
-      ...(start.insecure ? ["--reset-settings"] : []),
+      ...(start.drops ? ["--reset-settings"] : []),
       ...(start.tls ? ["--cert", "cert", "--key", "key", "--ca", "ca"] : []),
     ]),
   "proa etcd": (start) => {
@@ -61,6 +63,7 @@ function libraryOptions(start: Start) {
   const { home, existing = false, insecure = false, clusterKeyFile } = start;
   const tls = { ca: join(home, "ca"), cert: join(home, "cert"), key: join(home, "key") };
   const options = { id: 1, servers: serversOf(start), data: join(home, "data"), existing, insecure };
+  if (start.drops) return { ...options, tls: null, clusterKeyFile: null };
   return { ...options, ...(start.tls && { tls }), ...(clusterKeyFile && { clusterKeyFile }) };
 }
 
@@ -149,7 +152,7 @@ describe.each(Object.entries(entryPoints))("%s", (name, start) => {
   );
 
   test(
-    "keeps the recorded TLS and cluster key until a start with insecure succeeds",
+    "keeps the recorded TLS and cluster key until a start that drops them succeeds",
     withHome(async (options) => {
       const clusterKeyFile = join(options.home, "cluster.key");
       writeFileSync(clusterKeyFile, "0123456789abcdef".repeat(4), { mode: 0o600 });
@@ -157,20 +160,27 @@ describe.each(Object.entries(entryPoints))("%s", (name, start) => {
       const recorded = securityOf(options);
       // etcd's URLs state the scheme, so its flags cannot inherit TLS.
       if (name === "proa etcd") await expect(startAndStop(options)).rejects.toThrow("peer TLS");
-      const stopSecure = await start({ ...options, existing: true, tls: name === "proa etcd" });
+      const stopSecure = await start({
+        ...options,
+        existing: true,
+        tls: name === "proa etcd",
+        insecure: name !== "proa etcd",
+      });
       expect(await servesPlainHttp(options).finally(stopSecure)).toBe(false);
       expect(securityOf(options)).toContain(clusterKeyFile);
 
       const busy = createServer().listen(options.ports[1], "127.0.0.1");
       await once(busy, "listening");
       const files = readdirSync(options.home);
-      const failed = startAndStop({ ...options, insecure: true }).finally(() => once(busy.close(), "close"));
+      const failed = startAndStop({ ...options, insecure: true, drops: true }).finally(() =>
+        once(busy.close(), "close"),
+      );
       await expect(failed).rejects.toThrow("in use");
       expect([securityOf(options), readdirSync(options.home)]).toEqual([recorded, files]);
 
-      const stopPlain = await start({ ...options, insecure: true });
+      const stopPlain = await start({ ...options, insecure: true, drops: true });
       expect(await servesPlainHttp(options).finally(stopPlain)).toBe(true);
-      expect(securityOf(options)).not.toContain("tls.cert");
+      expect(securityOf(options)).not.toMatch(/tls\.cert|cluster_key_file/);
     }),
   );
 });
