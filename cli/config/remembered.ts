@@ -58,7 +58,15 @@ export function forgetsSecurity(given: Sources): boolean {
 
 /** Throws USAGE. */
 export async function combineStarts(given: Sources, data: string, last: StartRecord | null): Promise<Start> {
-  if (last !== null && inherits(given)) return inheritingStart(given, data, last);
+  const start =
+    last !== null && inherits(given) ? await inheritingStart(given, data, last) : ownStart(given, data, last);
+  const { sources } = start;
+  const isRemoved =
+    last?.is_insecure_by_file === true && sources.file !== null && givenValues(sources).insecure === undefined;
+  return isRemoved ? { ...start, sources: { ...sources, typed: { ...sources.typed, insecure: false } } } : start;
+}
+
+function ownStart(given: Sources, data: string, last: StartRecord | null): Start {
   return {
     sources: given,
     record: recordOf(given, overriddenKeys(given), data, last),
@@ -159,12 +167,17 @@ function recordOf(
 ): StartRecord {
   const { file } = sources;
   const flags = givenValues({ ...sources, file: null });
-  const piped = file !== null && isPipe(file.path) ? givenValues({ typed: {}, env: {}, file }) : null;
+  const inFile = givenValues({ typed: {}, env: {}, file });
+  const piped = file !== null && isPipe(file.path) ? inFile : null;
+  const isInsecureByFile =
+    flags.insecure === undefined && (file === null ? last?.is_insecure_by_file : inFile.insecure);
   return {
     version: 1,
-    settings: textsOf(flags, data),
+    // The server records the flag `insecure`, because only the server knows whether the node still needs it.
+    settings: textsOf({ ...flags, insecure: undefined }, data),
     config: piped === null ? storedPath(file?.path, data) : textsOf(piped, data),
     overridden: piped === null && overridden.length > 0 ? overridden : undefined,
+    is_insecure_by_file: isInsecureByFile || undefined,
     has_privileged_port: last?.has_privileged_port,
     backup_to: last?.backup_to,
     peers: last?.peers,
@@ -192,8 +205,7 @@ function readTexts(texts: SettingTexts, names: readonly NodeSettingName[], data:
 function textsOf(settings: Settings, data: string): SettingTexts {
   const entries = settingNames.flatMap((name) => {
     const { key, type, inherited } = settingOf(name);
-    // The server records `insecure`, because only the server knows whether the node still needs it.
-    if (inherited === "never" || name === "insecure" || settings[name] === undefined) return [];
+    if (inherited === "never" || settings[name] === undefined) return [];
     const text = flagText(type, settings[name]);
     return [[key, type.shape === "path" ? storedPath(text, data) : text] as const];
   });

@@ -25,7 +25,9 @@ import { systemServicePlatform } from "../service/platform.ts";
 import { localAddressOf } from "../api/listen_address.ts";
 import { plainHttp } from "../client/security.ts";
 import { PeerApi } from "../service/routing/peer_api.ts";
-import { requiresCredentials } from "./unprotected_ports.ts";
+import { isInsecureUntilUsers, requiresCredentials } from "./unprotected_ports.ts";
+import { forgetInsecure } from "./recorded_security.ts";
+import type { NodeService } from "../store/groups/mod.ts";
 import { tokenFileIn } from "./token_file.ts";
 import type { Listen } from "../net/http/stream.ts";
 import { listenNode } from "../runtime/node_tcp.ts";
@@ -62,12 +64,12 @@ export async function checkClientFiles({ data, auditLog, etcdMember }: NodeSetti
 
 const auditHint = "create its directory, or specify another file with --audit-log";
 
-/** Opens the service port and, if one is configured, the etcd port. */
+/** Opens the service port and, if one is configured, the etcd port. Call `onServing` once the start is recorded. */
 export async function openClientPorts(
   settings: NodeSettings,
   { assembled, secure, faultInjection, self, bound, sharedPort, followMember, running, checkFiles }: ClientPortParts,
   { runtime, logger }: NodeEnvironment,
-): Promise<ListeningNode> {
+): Promise<ListeningNode & { readonly onServing: () => void }> {
   const { data, id } = settings;
   running.defer(containInternalErrors(logger));
   const { host: hostname, port } = bound.service;
@@ -82,6 +84,7 @@ export async function openClientPorts(
   const { node } = assembled;
   const security = secure?.service.security ?? plainHttp;
   const ownAddress = settings.listen?.port === 0 ? formatHostPort(localAddressOf(bound.replicate)) : null;
+  let deniesAnonymous = requiresCredentials(settings, bound);
   const listening = await assembled.listen({
     etcd: await etcdPortOf(settings, { self, hostname, secure }, logger),
     withAddresses: (guarded) => sharedPort?.withListedAddresses(guarded, ownAddress) ?? guarded,
@@ -103,7 +106,7 @@ export async function openClientPorts(
     page: settings.noUi === true ? null : async (request) => (await import("../ui/serve.ts")).servePage(request),
     machine: { ...machineOf(runtime, { directory: data, snapshots: snapshotsDirectory }), checkFiles },
     tls: secure && withEtcdClientCa(secure.service, settings),
-    requiresCredentials: requiresCredentials(settings, bound),
+    requiresCredentials: deniesAnonymous,
     start: {
       replicate: formatHostPort(bound.replicate),
       service: formatHostPort(sharedPort?.servicePort === "closed" ? bound.replicate : bound.service),
@@ -112,7 +115,7 @@ export async function openClientPorts(
       heartbeat_ms: settings.limits.heartbeatMs,
       get needs_certificate() {
         if (secure === null || secure.service.acceptsPlain) return false;
-        return secure.service.needsCertificate || (requiresCredentials(settings, bound) && !node.rules(0).enabled);
+        return secure.service.needsCertificate || (deniesAnonymous && !node.rules(0).enabled);
       },
       takes_faults: faultInjection !== null,
     },
@@ -127,7 +130,31 @@ export async function openClientPorts(
     }
   }
   isUnusedAuditLog = false;
-  return listening;
+  const endInsecure = (): void => {
+    deniesAnonymous = listening.service.context.access.requiresCredentials = true;
+    try {
+      forgetInsecure(data);
+    } catch (error) {
+      if (!(error instanceof ProaError)) throw error;
+      logger.log("error", "cannot forget --insecure", { reason: error.message });
+    }
+  };
+  const onServing = (): void => {
+    if (isInsecureUntilUsers(settings, bound)) running.defer(onceUsersAreEnabled(node, endInsecure));
+  };
+  return { ...listening, onServing };
+}
+
+/** Returns a function that ends the wait. An outdated policy does not count, because a replay passes through such policies. */
+function onceUsersAreEnabled(node: NodeService, listener: () => void): () => void {
+  const check = (): void => {
+    if (!node.rules(0).enabled || node.catchUpOf(0) !== "current") return;
+    stop();
+    listener();
+  };
+  const stop = node.onChange(check);
+  check();
+  return stop;
 }
 
 /** The clients of `proa etcd` may have a CA of their own, whose certificates can be revoked too. */

@@ -85,6 +85,7 @@ export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
     transport,
     tls: options.etcdMember?.peerTls ?? tlsOf(options),
     clusterKey,
+    inheritsInsecure: options.insecure === true && given.insecure === undefined,
     joined: null,
   };
   rejectDroppedProtections(settings, stored);
@@ -162,6 +163,14 @@ export function recordSecurity(settings: NodeSettings, hasServicePort: boolean, 
     writeSecurityFile(data, start !== undefined && "checksum" in start ? withChecksum(text) : text);
     logger.log("warn", "cannot remember the settings of this start", { reason: error.message });
   }
+}
+
+/** Removes `insecure` from the record. Requires the lock of the data directory. Throws DATA_CORRUPT or DISK_FAILED. */
+export function forgetInsecure(data: string): void {
+  const file = readSecurityFile(data, (json) => json);
+  if (!isRecord(file?.["settings"])) return;
+  const settings = { ...file["settings"], [settingOf("insecure").recordKey]: undefined };
+  writeSecurityFile(data, withChecksum(`${JSON.stringify({ ...file, settings }, null, 2)}\n`));
 }
 
 /** The contents of the file. */

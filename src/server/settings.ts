@@ -96,6 +96,8 @@ export interface NodeSettings extends StartOptions {
   readonly transport: "tcp" | "udp";
   readonly tls: NodeTlsSettings | null;
   readonly clusterKey: ClusterKey | null;
+  /** Whether `insecure` comes from the data directory, and not from this start. */
+  readonly inheritsInsecure: boolean;
   /** The members that the cluster reported to a joining node. Such a node learns its configuration from the log. */
   readonly joined: readonly Server[] | null;
 }

@@ -17,6 +17,8 @@ export interface StartRecord {
   readonly config?: string | SettingTexts | undefined;
   /** The keys of that file that a one-time flag has replaced, such as `advertise` after a move. */
   readonly overridden?: readonly string[] | undefined;
+  /** Set if the recorded `insecure` comes from a configuration file, so that a file without it ends it. */
+  readonly is_insecure_by_file?: true | undefined;
   /** The remaining fields tell `proa node install` what the node needs. No start inherits them. */
   readonly has_privileged_port?: true | undefined;
   readonly backup_to?: string | undefined;

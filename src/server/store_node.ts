@@ -184,6 +184,7 @@ async function attachStore(
       const { context } = listening.service;
       faultInjection?.control.reload(); // apply faults that were set before the port was open
       const onServing = (): StoreNode => {
+        listening.onServing();
         publish(settings, ports, logger);
         managed.restoreFilesWith(async () => (await loadSmallFiles()).restoreSmallFiles(smallFiles));
         running.defer(() => removeNodeFile(data));

@@ -46,6 +46,12 @@ export function needsInsecure(settings: NodeSettings, bound: Addresses): boolean
   return settings.etcdMember === undefined && gapIn(settings, bound, { hasUsers: false }) !== null;
 }
 
+/** Whether the node inherits `insecure`, and needs it only while authentication is disabled. */
+export function isInsecureUntilUsers(settings: NodeSettings, bound: Addresses): boolean {
+  const { inheritsInsecure } = settings;
+  return inheritsInsecure && needsInsecure(settings, bound) && gapIn(settings, bound, { hasUsers: true }) === null;
+}
+
 /**
  * Throws USAGE for a security setting of this start that would not protect anything. An inherited setting passes, because
  * only a start that also drops TLS can drop it. `hasOwnCa` is true for a cluster from `--init`.

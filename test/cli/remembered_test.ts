@@ -48,6 +48,7 @@ class Model {
   flags: Values = {};
   security: Values = {};
   config: string | undefined;
+  isInsecureByFile = false;
   overridden: readonly NodeSettingName[] = [];
 
   start({ existing, flags, config, contents }: Step) {
@@ -66,6 +67,9 @@ class Model {
     const hidden = [...namesOf(flags), ...earlier, ...(flags.servers || flags.advertise ? memberList : [])];
     if (!isMissing) this.overridden = hidden.filter((name) => name in file && oneTime.includes(name));
     const values = { ...pick(file, (name) => !keepsFile || !this.overridden.includes(name)), ...inherited, ...flags };
+    const hasFile = (keepsFile || config !== undefined) && !isMissing;
+    if (this.isInsecureByFile && hasFile) values.insecure ??= false;
+    this.isInsecureByFile = !("insecure" in flags) && (hasFile ? file.insecure === true : this.isInsecureByFile);
     this.flags = pick({ ...inherited, ...flags }, (name) => !oneTime.includes(name) && name !== "insecure");
     this.security = { ...survivors(this.security, values), ...pick(values, (name) => security.includes(name)) };
     this.config = keepsFile ? this.config : config;

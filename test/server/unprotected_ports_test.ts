@@ -145,3 +145,57 @@ test(
     }
   }),
 );
+
+test(
+  "a remembered --insecure admits anonymous TLS clients only until users are enabled",
+  withEmbeddedHosts(async (a) => {
+    await createSecrets(a);
+    const [root, anonymous] = ["--cert tls/root.crt", "--ca tls/ca.crt"].map((flag) => `-e ${a.service} ${flag}`);
+    const restart = async (flags = ""): Promise<void> => {
+      await a.kill();
+      await a.embed(`--data ~/data --existing ${flags}`);
+    };
+    const denied = () => a.fails(`proa put a 0 ${anonymous}`, 8, "a client certificate is required");
+    await a.embed(`${flagsOf(a)} ${client} --insecure`);
+    await restart(`${cert} --client-certs optional`);
+    await a.ok(`proa put a 1 ${anonymous} && proa user add root --no-password ${root}`);
+    await a.ok(`proa auth enable ${root} && proa auth disable ${root}`);
+    await denied();
+    await restart();
+    await denied();
+
+    // The next restart replays a period with users.
+    await restart("--insecure");
+    await a.ok(`proa auth enable ${root} && proa put a 2 ${root} && proa auth disable ${root}`);
+    await a.ok(`proa put a 3 ${anonymous}`);
+    await restart();
+    await a.ok(`proa put a 4 ${anonymous} && proa auth enable ${root}`);
+
+    await restart("--insecure");
+    await restart();
+    await a.ok(`proa auth disable ${root}`);
+    await denied();
+  }),
+);
+
+test(
+  "the removal of insecure from the configuration file ends it, but a start without the file does not",
+  withEmbeddedHosts(async (a) => {
+    const write = (text: string): void =>
+      writeFileSync(join(a.home, "node.toml"), `listen_client = "0.0.0.0"\n${text}`);
+    const restart = async (flags: string): Promise<void> => {
+      await a.kill();
+      await a.embed(`--data ~/data ${flags}`);
+    };
+    write("insecure = true");
+    await a.embed(`${flagsOf(a)} --config ~/node.toml`);
+    await restart("--existing");
+    await a.kill();
+    write("");
+    expect(await a.refusal("--data ~/data --existing")).toContain("without TLS");
+    await restart("");
+    await a.kill();
+    expect(await a.refusal("--data ~/data --config ~/node.toml")).toContain("without TLS");
+    for (const flags of ["--config ~/node.toml --insecure", "--existing", "--config ~/node.toml"]) await restart(flags);
+  }),
+);
