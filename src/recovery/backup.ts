@@ -20,6 +20,7 @@ import { AtomicFile } from "../lib/atomic_file.ts";
 import { isSpaceName } from "../lib/space_name.ts";
 import { orNull } from "../lib/system_errors.ts";
 import { spaceFileName } from "./backup_location.ts";
+import { rejectForeignBackup } from "./foreign_backup.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { binaryFormatOf } from "../lib/text_encoding.ts";
 import { encrypt } from "../service/backup/encryption.ts";
@@ -97,6 +98,7 @@ export async function saveToFile(
     await output.append(encoder.finish());
     await output.end();
     if (!(target instanceof AtomicFile)) return outcome;
+    rejectForeignBackup(file, outcome.saved[0].snapshot.facts);
     for (const kept of keepIfMoreComplete(file, outcome)) outcome.previous.push(kept);
     target.commit();
     return outcome;
@@ -129,7 +131,12 @@ export async function saveToDirectory(
       throw error;
     }
   };
-  const outcome = await saveSpaces(source, save, note, null).catch((error: unknown) => {
+  const saveAll = async (): Promise<SavedBackup> => {
+    const backup = await saveSpaces(source, save, note, null);
+    for (const { space, snapshot } of backup.saved) rejectForeignBackup(fileOf(space), snapshot.facts);
+    return backup;
+  };
+  const outcome = await saveAll().catch((error: unknown) => {
     for (const target of complete) target.abort();
     throw error;
   });

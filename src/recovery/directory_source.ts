@@ -16,6 +16,7 @@ import {
 } from "../storage/mod.ts";
 import { defaultSpace, featureLevels, type Space } from "../wire/mod.ts";
 import type { SnapshotSource, ReadReport, OnChunk } from "./backup.ts";
+import { recordedLineage } from "../service/cluster/lineage.ts";
 import { recipientsIn } from "../service/backup/schedule.ts";
 import { imageSlices } from "./backup_reader.ts";
 
@@ -34,6 +35,7 @@ export function directorySource(
     readSurvivors(runtime, directory, { isLocked: lock !== null, isWanted, scratch, acceptsLostLog: true }),
   );
   const { level } = found.survivor.store;
+  const lineage = recordedLineage(found.survivor.store.records);
   const names = found.survivor.store.spaces.list.map(({ name }) => name);
   const hosted = [{ space: { name: defaultSpace, id: 0 }, survivor: found.survivor }, ...found.spaces];
   return {
@@ -55,7 +57,12 @@ export function directorySource(
       }
       const report = reportOf(data, match.survivor);
       const hasLevel = name !== defaultSpace && level >= featureLevels.segments;
-      await encode(match.space, match.survivor, { version, ...(hasLevel && { level }) }, onChunk);
+      await encode(
+        match.space,
+        match.survivor,
+        { version, ...(hasLevel && { level }), ...(lineage !== null && { lineage }) },
+        onChunk,
+      );
       return report;
     },
     close() {
@@ -97,7 +104,7 @@ function corruptionOf(directory: string, { leftOut, last, alarm, lacksValues }: 
 async function encode(
   space: { readonly name: string; readonly id: GroupId },
   { store, replica, revision, identity: { clusterId, cluster, nodeId }, last, membership }: Survivor,
-  origin: { readonly version: string; readonly level?: number },
+  origin: { readonly version: string; readonly level?: number; readonly lineage?: string },
   onChunk: OnChunk,
 ): Promise<void> {
   assert(last.index > 0, "a space without any entry was to be saved");

@@ -38,6 +38,8 @@ export interface SavedSnapshotMetadata extends SnapshotId {
   readonly level?: number;
   /** Set if the data belongs to a state machine of `proa/raft`. Its revision counts commands. */
   readonly isReplica?: true;
+  /** The same in a cluster and in its restores. Absent if the cluster has none, and in the files of 0.7.0. */
+  readonly lineage?: string;
 }
 
 /** "prsv". */

@@ -103,7 +103,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "a node must be able to start in the directory",
   },
   {
-    from: /^src\/recovery\/(restored_ca|fencing|local_repair)\.ts$/,
+    from: /^src\/recovery\/(restored_ca|fencing|local_repair|directory_source|foreign_backup)\.ts$/,
     to: /^src\/service\/(join\/(join_records|inherited_ca)|cluster\/lineage)\.ts$/,
     because: "the records of the CA and the lineage",
   },

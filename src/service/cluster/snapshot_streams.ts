@@ -18,6 +18,7 @@ import type { Platform } from "../../runtime/platform.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { sizeText } from "../../lib/size.ts";
 import { sliceWeightMax, spend } from "../slices.ts";
+import { lineageField } from "./lineage.ts";
 import { noMemoryError } from "../work.ts";
 
 export interface SnapshotStreamsOptions {
@@ -137,6 +138,7 @@ function contentsOf({ node, group }: ServedGroup, { meta, revision, keys, image 
   const users = node.rules(group).users.size;
   const { level } = node.view(groupZero);
   const hasLevel = group !== groupZero && level >= featureLevels.segments;
+  const { lineage } = lineageField(node);
   return {
     fileName: `${group === groupZero ? cluster : `${cluster}-${space}`}-${revision}.snapshot`,
     facts: {
@@ -150,6 +152,7 @@ function contentsOf({ node, group }: ServedGroup, { meta, revision, keys, image 
       otherSpaces,
       users,
       ...(hasLevel && { level }),
+      ...(lineage && { lineage }),
     },
     meta,
     image,

@@ -1,0 +1,56 @@
+/** Keeps a new backup from replacing that of another cluster, which may be the only copy of a lost store. */
+import { statSync } from "node:fs";
+import { CorruptError, ProaError } from "../lib/errors.ts";
+import { orNull } from "../lib/system_errors.ts";
+import { recordedLineage } from "../service/cluster/lineage.ts";
+import {
+  BackupFile,
+  headBytesMax,
+  metadataIn,
+  openRandomAccessFile,
+  type RandomAccessFile,
+  type SavedSnapshot,
+} from "../storage/mod.ts";
+import { defaultSpace } from "../wire/mod.ts";
+import { indexOnlyStorage } from "./backup_reader.ts";
+import { storeOf } from "./survivor.ts";
+
+type Origin = Pick<SavedSnapshot["facts"], "clusterId" | "lineage">;
+
+/**
+ * Throws DATA_FOREIGN if `path` is a readable backup of another cluster than `saved`. The lineage decides, because an empty
+ * store derives the id of its predecessor, and a restore or a recovery gets a new id.
+ */
+export function rejectForeignBackup(path: string, saved: Origin): void {
+  const file = orNull(() => (statSync(path).isFile() ? openRandomAccessFile(path) : null));
+  if (file === null) return;
+  try {
+    const { clusterId, lineage = saved.lineage && storedLineage(file) } = factsOf(file);
+    const isOwn =
+      lineage === undefined || saved.lineage === undefined ? clusterId === saved.clusterId : lineage === saved.lineage;
+    if (isOwn) return;
+  } catch (error) {
+    if (error instanceof CorruptError) return;
+    throw error;
+  } finally {
+    file.close();
+  }
+  throw new ProaError("DATA_FOREIGN", `Cannot replace ${path}: it is a backup of another cluster`, {
+    hint: "remove or rename the file; if the store has lost its data, see proa help backup restore",
+  });
+}
+
+function factsOf(file: RandomAccessFile): SavedSnapshot["facts"] {
+  return metadataIn(file.read({ position: 0, length: Math.min(file.size, headBytesMax) }));
+}
+
+/** For a file whose header lacks the lineage. Only the data of `default` has it. A cluster without the record reports its id. */
+function storedLineage(file: RandomAccessFile): string | undefined {
+  const { main } = new BackupFile(file);
+  const { clusterId, space = defaultSpace, isReplica = false } = main.facts;
+  if (space !== defaultSpace || isReplica) return undefined;
+  const store = storeOf(main, indexOnlyStorage());
+  const lineage = recordedLineage(store.records) ?? clusterId;
+  store.close();
+  return lineage;
+}

@@ -1,0 +1,55 @@
+/** `backup save` never replaces the backup of another cluster. */
+import { expect, test } from "bun:test";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { BackupFile, openRandomAccessFile } from "../../src/storage/mod.ts";
+import { SavedSnapshotEncoder } from "../../src/storage/saved_snapshot.ts";
+import { imageSlices } from "../../src/recovery/backup_reader.ts";
+import { storeOf } from "../../src/recovery/survivor.ts";
+import { staticFlags, withEmbeddedHosts } from "../e2e/embedded_host.ts";
+
+/** The backup as 0.7.0 writes it. */
+function withoutLineage(path: string): Buffer {
+  const file = openRandomAccessFile(path);
+  const { main } = new BackupFile(file);
+  const { lineage, ...facts } = main.facts;
+  expect(lineage).toMatch(/^[0-9a-f]{32}$/);
+  const chunks: Buffer[] = [];
+  const encoder = new SavedSnapshotEncoder(facts, main.meta, (bytes) => void chunks.push(Buffer.from(bytes)));
+  for (const slice of imageSlices(storeOf(main))) encoder.append(slice);
+  encoder.finish();
+  file.close();
+  return Buffer.concat(chunks);
+}
+
+test(
+  "a store that has started empty does not replace the backups of its predecessor, but a restored store does",
+  withEmbeddedHosts(async (a) => {
+    const save = (target: string): string => `proa backup save ${target} -e ${a.service}`;
+    const path = (name: string): string => join(a.home, name);
+    await a.embed(staticFlags(a));
+    await a.ok(`proa put a 1 -e ${a.service} && ${save("file")} && ${save("all --all")}`);
+    writeFileSync(path("old"), withoutLineage(path("file")));
+    await a.kill();
+    rmSync(path("data"), { recursive: true });
+
+    await a.embed(staticFlags(a));
+    await a.ok(`proa put b 1 -e ${a.service}`);
+    const contents = () => [
+      readdirSync(path("all")),
+      ...["file", "old", "all/default.snapshot"].map((name) => readFileSync(path(name))),
+    ];
+    const before = contents();
+    const targets = ["file", "old", "all --all"];
+    for (const target of targets) await a.fails(save(target), 9, "it is a backup of another cluster");
+    writeFileSync(path("other"), "not a backup");
+    await a.ok(save("other"));
+    await a.kill();
+    await a.fails("proa backup save file --data data", 9, "remove or rename the file");
+    expect(contents()).toEqual(before);
+
+    await a.ok(`proa backup restore file --data restored --id 1 --servers 1,${a.at}`);
+    await a.embed("--data ~/restored --existing");
+    for (const target of targets) await a.ok(save(target));
+  }),
+);
