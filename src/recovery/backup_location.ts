@@ -130,6 +130,18 @@ async function newestIn(target: BackupTarget, { note }: BackupAccess, ambiguity:
       },
     );
   }
+  // A store that was set up or restored again can have the id of its predecessor, and a shorter log.
+  const rival = own.findLast(
+    ({ at, lineage }) => at > newest.at || (lineage ?? newest.lineage) !== (newest.lineage ?? lineage),
+  );
+  if (rival !== undefined) {
+    const problem = "the address holds backups of two stores with the same id, or a clock was wrong";
+    if (ambiguity === "note") note(`${problem}: see proa backup ls`);
+    else
+      throw new ProaError("USAGE", `Cannot choose a backup: ${problem}`, {
+        hint: `name the file: ${addressOf(newest)} has the highest log index, but ${addressOf(rival)} may be newer`,
+      });
+  }
   const complete = own.findLast((backup) => backup.complete);
   if (!newest.complete && ambiguity === "reject") {
     const other = complete === undefined ? "" : `, or the newest complete backup, ${addressOf(complete)}`;

@@ -1,6 +1,6 @@
-/** `backup save` never replaces the backup of another cluster. */
+/** Neither a save nor a restore mistakes the backup of another store with the same cluster id for its own. */
 import { expect, test } from "bun:test";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BackupFile, openRandomAccessFile } from "../../src/storage/mod.ts";
 import { SavedSnapshotEncoder } from "../../src/storage/saved_snapshot.ts";
@@ -51,5 +51,20 @@ test(
     await a.ok(`proa backup restore file --data restored --id 1 --servers 1,${a.at}`);
     await a.embed("--data ~/restored --existing");
     for (const target of targets) await a.ok(save(target));
+  }),
+);
+
+test(
+  "a restore does not choose between the backups of two lineages",
+  withEmbeddedHosts(async (a) => {
+    mkdirSync(join(a.home, "backups"));
+    for (const day of [1, 2]) {
+      await a.embed(staticFlags(a));
+      await a.ok(`proa put a 1 -e ${a.service}`);
+      await a.ok(`proa backup save backups/proa-2027010${day}T000000.000Z-00000000.snapshot -e ${a.service}`);
+      await a.kill();
+      rmSync(join(a.home, "data"), { recursive: true });
+    }
+    await a.fails("proa backup restore backups --data restored", 2, "two stores with the same id");
   }),
 );

@@ -126,7 +126,7 @@ test("the newest backup is the one with the highest log index, whatever its name
     writeFileSync(join(directory, "notes.txt"), "");
     const future = store(directory, backupAt(1000, { index: 5 }));
     const newer = store(directory, backupAt(6));
-    expect(await chosenIn(directory)).toBe(newer);
+    expect(await chosenIn(directory, "note")).toBe(newer);
     const encrypted = store(directory, backupAt(2, { index: 7, encrypted: true }));
     expect((await listBackups(new DirectoryTarget(directory))).map(({ name }) => name)).toEqual([
       future,
@@ -145,6 +145,15 @@ test("a restore does not choose between clusters, or past a corrupt file that ma
     const renamed = store(directory, backupAt(4), backupAt(4, { cluster: "bbbbbbbb" }));
     expect(await chosenIn(directory)).toContain("backups of 2 clusters");
     expect(await chosenIn(directory, "note")).toBe(renamed);
+  }));
+
+test("a restore does not choose a backup that another one with the same id follows in time", () =>
+  inTempDirectory(async (directory) => {
+    const first = store(directory, backupAt(1, { index: 50 }));
+    const second = store(directory, backupAt(2, { index: 3, encrypted: true }));
+    expect(await chosenIn(directory)).toContain("two stores with the same id");
+    rmSync(join(directory, first));
+    expect(await chosenIn(directory)).toBe(second);
   }));
 
 test("a restore does not choose a partial backup", () =>

@@ -31,8 +31,7 @@ export interface RunOptions {
 
 type Step = "write" | "verify" | "prune";
 
-const foreignBackupsText =
-  "the target has backups of an earlier cluster with the same id, which a restore may take for the newest: move them away";
+const foreignBackupsText = "the target has backups of an earlier cluster with the same id: move them away";
 const earlierBackupsText =
   "backups from before backup_to was set exceed the retention: to prune them, set backup_keep together with any daily and weekly retention";
 

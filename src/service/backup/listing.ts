@@ -15,7 +15,8 @@ export interface BackupName {
   readonly index: number | null;
 }
 
-export type StoredBackup = StoredFile & BackupName;
+/** `lineage` is known only from a readable header that has it. */
+export type StoredBackup = StoredFile & BackupName & { readonly lineage?: string };
 
 const namePattern =
   /^proa-(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-([0-9a-f]{8})(?:-(\d{1,15}))?(\.partial)?\.snapshot(\.age)?$/;
@@ -74,15 +75,15 @@ async function withHeader(target: BackupTarget, backup: StoredBackup): Promise<S
 /** Null if the file is corrupt or encrypted, or may not be read. */
 export async function readHeader(
   chunks: AsyncIterable<Uint8Array>,
-): Promise<{ readonly index: number; readonly cluster: string } | null> {
+): Promise<{ readonly index: number; readonly cluster: string; readonly lineage?: string } | null> {
   try {
     let head = new Uint8Array(0);
     for await (const chunk of chunks) {
       head = Buffer.concat([head, chunk]);
       if (head.length >= headBytesMax) break;
     }
-    const { index, clusterId } = metadataIn(head);
-    return { index, cluster: shortClusterId(clusterId) };
+    const { index, clusterId, lineage } = metadataIn(head);
+    return { index, cluster: shortClusterId(clusterId), ...(lineage !== undefined && { lineage }) };
   } catch (error) {
     // Any other failure may be temporary, and must not make the newest backup look like the oldest.
     const isUnreadable =
