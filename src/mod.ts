@@ -38,12 +38,14 @@ export function startNode(options: NodeOptions): Promise<NodeHandle> {
 }
 
 async function start(options: NodeOptions): Promise<NodeHandle> {
-  const { logger = silentLogger } = options;
-  const runtime = await currentRuntime();
-  const [{ startOptionsOf }, { startStoreNode }] = await Promise.all([
-    import("./server/library_options.ts"), // only a program that embeds a node loads one
+  const [{ checkNodeOptions }, { startOptionsOf }, { startStoreNode }] = await Promise.all([
+    import("./server/option_checks.ts"), // only a program that embeds a node loads one
+    import("./server/library_options.ts"),
     import("./server/store_node.ts"),
   ]);
+  checkNodeOptions(options);
+  const { logger = silentLogger } = options;
+  const runtime = await currentRuntime();
   const { self, running } = await startStoreNode(await startOptionsOf(options), { runtime, logger });
   let stopped: Promise<void> | null = null;
   const stop = (): Promise<void> => (stopped ??= running.disposeAsync());

@@ -6,7 +6,7 @@ import { ProaError } from "../../lib/errors.ts";
 import { silentLogger } from "../../lib/logger.ts";
 import { seededRandom } from "../../lib/random.ts";
 import { formatHostPort } from "../../api/server_list.ts";
-import { checkOptionNames, createMachine, MachineNode, messagePack, type StateMachine } from "../../raft_app/mod.ts";
+import { createMachine, MachineNode, messagePack, type StateMachine } from "../../raft_app/mod.ts";
 import { currentRuntime } from "../../runtime/current.ts";
 import { systemClock, timeOfDay } from "../../runtime/system_clock.ts";
 import { notListed } from "../addresses.ts";
@@ -17,6 +17,7 @@ import type { Replica, ReplicaOptions } from "./types.ts";
 import { startServer, type NodeParts, type AttachedApplication } from "../startup.ts";
 import { ReplicaAdmin } from "./admin.ts";
 import { startOptionsOf } from "../library_options.ts";
+import { checkBaseOptions } from "../option_checks.ts";
 import { readEndpoint } from "../../api/endpoints.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
 import { StateAccess } from "./state_access.ts";
@@ -27,30 +28,7 @@ import { containedClock } from "../node_boundary.ts";
 import { replicaRules } from "../checks/content_rules.ts";
 import { failWithoutSecretsOf } from "../secret_options.ts";
 
-const optionNames = [
-  "id",
-  "servers",
-  "data",
-  "machine",
-  "existing",
-  "insecure",
-  "cluster",
-  "join",
-  "transport",
-  "tls",
-  "clusterKeyFile",
-  "listen",
-  "listenService",
-  "allowedHosts",
-  "electionTimeoutMs",
-  "heartbeatMs",
-  "snapshotEntries",
-  "codec",
-  "exactValues",
-  "logger",
-  "onApplied",
-  "onRestored",
-] as const;
+const optionNames = ["machine", "join", "snapshotEntries", "codec", "exactValues", "onApplied", "onRestored"] as const;
 
 /**
  * Starts one replica of a state machine in this process. Resolves once the ports are open; requests then wait for a
@@ -182,39 +160,21 @@ function attachMachine(
   };
 }
 
-/** Checks the types too, because runtimes strip them without checking. Throws USAGE. */
+/** Throws USAGE. */
 function checkOptions(options: ReplicaOptions): void {
-  checkOptionNames(options, optionNames);
-  const { id, servers, data, join = [], transport = "tcp", codec = messagePack, snapshotEntries = 1, tls } = options;
-  const check = (isValid: boolean, rule: string): void => {
-    if (!isValid) throw new ProaError("USAGE", `Cannot start the replica: ${rule}`);
-  };
-  check(Number.isInteger(id), "id must be an integer");
-  check(typeof servers === "string", 'servers must be a string such as "1,host:4001;2,host:4002"');
-  check(typeof data === "string" && data !== "", "data must be the path of a directory");
+  const check = checkBaseOptions("replica", options, optionNames);
+  const { join = [], transport = "tcp", codec = messagePack, snapshotEntries = 1, exactValues = true, tls } = options;
   check(Array.isArray(join), "join must be an array of client addresses");
-  check(["tcp", "udp"].includes(transport), 'transport must be "tcp" or "udp"');
   check(
     typeof codec.encode === "function" && typeof codec.decode === "function",
     "codec must have encode and decode methods",
   );
-  for (const name of ["exactValues", "existing", "insecure"] as const)
-    check(["undefined", "boolean"].includes(typeof options[name]), `${name} must be true or false`);
-  for (const name of ["etcdPort", "etcdSpace", "etcd"])
-    check(Reflect.get(options, name) === undefined, `${name} applies only to a key-value store`);
+  check(typeof exactValues === "boolean", "exactValues must be true or false");
+  check(Reflect.get(options, "etcd") === undefined, "etcd applies only to a key-value store");
   check(Number.isInteger(snapshotEntries) && snapshotEntries > 0, "snapshotEntries must be a positive integer");
   for (const name of ["onApplied", "onRestored"] as const)
     check(["undefined", "function"].includes(typeof options[name]), `${name} must be a function`);
-  if (tls === undefined || tls === null) return;
-  checkOptionNames(tls, ["ca", "cert", "key", "mode", "clientCertificates"]);
-  check(typeof tls.cert === "string", "tls.cert must be the path of a certificate");
-  const { mode = "required", clientCertificates = "required" } = tls;
-  check(["required", "both"].includes(mode), 'tls.mode must be "required" or "both"');
-  check(
-    ["required", "optional"].includes(clientCertificates),
-    'tls.clientCertificates must be "required" or "optional"',
-  );
-  check(transport === "tcp", "TLS requires the TCP transport; with UDP, use clusterKeyFile");
+  check(!tls || transport === "tcp", "TLS requires the TCP transport; with UDP, use clusterKeyFile");
 }
 
 async function replicaOptionsOf(options: ReplicaOptions): Promise<StartOptions> {
