@@ -112,6 +112,20 @@ export function conflictOf(values: Partial<NodeSettingValues>): SettingConflict 
   return null;
 }
 
+/** A setting of the etcd API among the `given` ones, if the start has no etcd port. A remembered setting is not given. */
+export function etcdConflictOf(
+  given: Partial<NodeSettingValues>,
+  { etcdPort }: Partial<NodeSettingValues>,
+): SettingConflict | null {
+  const name = settingNames.find((name) => name.startsWith("etcd") && given[name] !== undefined);
+  if (name === undefined || etcdPort !== undefined) return null;
+  return {
+    name,
+    message: `Cannot use --${kebabCase(name)}: the node has no etcd port`,
+    hint: "omit it, or add --etcd-port 2379",
+  };
+}
+
 export function valuesOf(resolved: ReadonlyMap<NodeSettingName, SourcedValue>): Partial<NodeSettingValues> {
   const values = [...resolved].map(([name, { value }]) => [name, value]);
   return Object.fromEntries(values) as Partial<NodeSettingValues>; // each value was read by the setting of its name

@@ -35,6 +35,8 @@ export function checkNodeOptions(options: NodeOptions): void {
   const isPort = (port: number): boolean => Number.isInteger(port) && port >= 0 && port <= 65_535;
   check(etcdPort === undefined || isPort(etcdPort), "etcdPort must be a port number");
   check(typeof etcdSpace === "string", "etcdSpace must be the name of a space");
+  for (const name of ["etcdSpace", "etcd"] as const)
+    check(options[name] === undefined || etcdPort !== undefined, `${name} requires etcdPort`);
   checkOptionNames(
     etcd,
     settingNames.flatMap((name) => settingOf(name).etcd ?? []),

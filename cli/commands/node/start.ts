@@ -1,5 +1,5 @@
 /** Resolves the settings of `proa node start`, and then loads the server. */
-import { resolveNode, sourcedSettings, type Sources, valuesOf } from "../../config/resolve.ts";
+import { etcdConflictOf, resolveNode, sourcedSettings, type Sources, valuesOf } from "../../config/resolve.ts";
 import { combineStarts, lastStartOf, rejectMissingConfig } from "../../config/remembered.ts";
 import { needsSmallMemory, startDirectoryOf } from "../../config/start_settings.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
@@ -53,6 +53,8 @@ async function startNodeIn(
     ...sources,
     ownerOf: (directory) => readIdentityOrExplain({ runtime: context.runtime, directory }),
   });
+  const conflict = options.etcd === undefined ? etcdConflictOf(own, values) : null;
+  if (conflict !== null) throw new ProaError("USAGE", conflict.message, { hint: conflict.hint });
   const limit = values.memoryLimit ?? memoryLimit();
   const memory = needsSmallMemory(values) ? "small" : values.memory;
   const usesPipes = dependsOnPipes([process.argv, context.env, values]);

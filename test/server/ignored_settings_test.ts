@@ -1,0 +1,20 @@
+/** A start and `config check` name the settings that keep a node from starting, or that it would ignore. */
+import { expect, test } from "bun:test";
+import { join } from "node:path";
+import { startNode } from "../../src/mod.ts";
+import { staticFlags, withEmbeddedHosts } from "../e2e/embedded_host.ts";
+import { rejection } from "../helpers/errors.ts";
+
+test(
+  "a given setting of the etcd API requires an etcd port, but a remembered one does not",
+  withEmbeddedHosts(async (a) => {
+    const start = `proa node start ${staticFlags(a)} --exit-with-parent </dev/null`;
+    await a.fails(`${start} --etcd-quota 1MiB`, 2, "Cannot use --etcd-quota: the node has no etcd port");
+    await a.fails(`PROA_ETCD_SPACE=a ${start}`, 2, "Cannot use --etcd-space");
+    const options = { id: 1, servers: `1,${a.at}`, data: join(a.home, "data"), etcdSpace: "a" };
+    expect((await rejection(startNode(options).then((node) => node.stop()))).message).toContain("requires etcdPort");
+    await a.embed(`${staticFlags(a)} --etcd-quota 1MiB`); // as 0.7.0 records it
+    await a.kill();
+    await a.ok(`${start} --existing`);
+  }),
+);
