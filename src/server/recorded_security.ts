@@ -59,6 +59,15 @@ const securityNames = [...new Set([...releasedOrder, ...settingNames])].filter(
 
 type GivenSettings = Partial<Record<NodeSettingName, unknown>>;
 
+/** A start has a CA or a key, but no certificate. */
+export class MissingCertificateError extends ProaError {
+  constructor() {
+    super("USAGE", "TLS requires a certificate for this node", {
+      hint: "issue one with proa cert node, and pass it with --cert",
+    });
+  }
+}
+
 /** Adds the recorded options that a start omits, and reads the key. Throws USAGE if the start would be less secure. */
 export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
   const stored = forgetsTls(given) ? {} : readRecord(given.data);
@@ -199,9 +208,7 @@ function tlsOf({
 }: SecurityOptions): NodeTlsSettings | null {
   if (cert !== undefined) return { ca: ca ?? null, cert, key: key ?? null, mode, clientCertificates: clientCerts };
   if (ca === undefined && key === undefined) return null;
-  throw new ProaError("USAGE", "TLS requires a certificate for this node", {
-    hint: "issue one with proa cert node, and pass it with --cert",
-  });
+  throw new MissingCertificateError();
 }
 
 function rejectDroppedProtections({ data, etcdMember, etcdPort, tls }: NodeSettings, stored: SecurityRecord): void {

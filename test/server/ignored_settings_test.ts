@@ -18,3 +18,14 @@ test(
     await a.ok(`${start} --existing`);
   }),
 );
+
+test(
+  "a start that fails because of a client's variable names the variable",
+  withEmbeddedHosts(async (a) => {
+    await a.ok("proa cert ca && proa cert client ada");
+    const start = `proa node start ${staticFlags(a)}`;
+    await a.fails(`PROA_CA=tls/ca.crt ${start}`, 2, "unset PROA_CA");
+    await a.fails(`PROA_CERT=tls/ada.crt ${start}`, 8, "unset PROA_CERT");
+    await a.fails(`PROA_CERT=tls/ca.crt ${start} --cert tls/ada.crt`, 8, "hint: node certificates need");
+  }),
+);

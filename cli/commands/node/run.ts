@@ -19,7 +19,9 @@ import { hasIdentity, isDamage, isEtcdMemberDirectory } from "../../../src/stora
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
 import { isService } from "../../../src/host/service_unit.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { MissingCertificateError } from "../../../src/server/recorded_security.ts";
+import { variableIn } from "../../config/resolve.ts";
+import { quoteWord, unsetCommand } from "../../../src/lib/shell_quote.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
 import { windows } from "../../../src/lib/windows.ts";
 import { reportToParent } from "./start_report.ts";
@@ -76,7 +78,8 @@ export async function runNode(
   const { data } = values;
   const { etcd, configuration, tellParent } = flags;
   const marked = journalPrefixer(env);
-  const explain = (error: unknown): unknown => explainDataError(etcd?.explain(error) ?? error, data);
+  const explain = (error: unknown): unknown =>
+    explainDataError(etcd?.explain(error) ?? withClientVariables(error, flags, env), data);
   let hasPeers = (): boolean => false;
   const explainCrash = (thrown: unknown): unknown => {
     const error = explain(thrown);
@@ -166,6 +169,17 @@ export async function runNode(
   if (started !== null) logger.log("info", `node ${String(id)} stops`);
   await started?.running.disposeAsync();
   process.exit(exit);
+}
+
+/** Clients read the same variables for TLS, so a shell may have them for another purpose. */
+function withClientVariables(error: unknown, flags: object, env: Environment): unknown {
+  if (!(error instanceof MissingCertificateError || (error instanceof ProaError && error.code === "TLS_FAILED")))
+    return error;
+  const names = (["ca", "cert", "key"] as const).filter((name) => Reflect.get(flags, name) === undefined);
+  const variables = names.flatMap((name) => variableIn(env, name) ?? []);
+  if (variables.length === 0) return error;
+  const unset = `the node reads ${variables.join(" and ")} too; to drop a client's setting: ${variables.map(unsetCommand).join("; ")}`;
+  return error.with({ hint: [unset, ...(error.hintParts.length > 0 ? [". Otherwise, ", ...error.hintParts] : [])] });
 }
 
 /** Keeps in the record of the start what a service or a repair of this node would need. Returns a function that ends this. */
