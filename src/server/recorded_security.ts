@@ -199,7 +199,7 @@ export function securityRecordOf(
 }
 
 /** Null for a node without a certificate. Throws USAGE if a CA or key is given without one. */
-function tlsOf({
+export function tlsOf({
   ca,
   cert,
   key,

@@ -3,7 +3,8 @@ import { formatHostPort } from "../api/server_list.ts";
 import { ProaError } from "../lib/errors.ts";
 import { isLoopback } from "../transport/mod.ts";
 import { withLoopbackResolved } from "./reachability.ts";
-import type { Addresses, NodeSettings, StartOptions } from "./settings.ts";
+import type { SecurityOptions } from "./setting_options.ts";
+import type { Addresses, NodeSettings } from "./settings.ts";
 
 /** What protects a node besides its settings. */
 export interface Protection {
@@ -11,12 +12,17 @@ export interface Protection {
   readonly hasUsers: boolean;
 }
 
+/** The settings that decide whether the ports are protected. Only the presence of a cluster key matters. */
+export type PortSettings = Pick<NodeSettings, "id" | "insecure" | "etcdMember" | "tls" | "transport"> & {
+  readonly clusterKey: object | string | null;
+};
+
 /**
  * Why the node must not start; null if it may. The etcd port and the metrics share the host and the certificates of the
  * client port. `proa etcd` is exempt, because etcd serves whatever its flags say.
  */
 export async function unprotectedPortError(
-  settings: NodeSettings,
+  settings: PortSettings,
   bound: Addresses,
   { hasUsers }: Protection,
 ): Promise<ProaError | null> {
@@ -57,8 +63,8 @@ export function isInsecureUntilUsers(settings: NodeSettings, bound: Addresses): 
  * only a start that also drops TLS can drop it. `hasOwnCa` is true for a cluster from `--init`.
  */
 export function rejectIneffectiveSettings(
-  { tlsMode, clientCerts, tlsSan, certLifetime, auditWrites }: StartOptions,
-  { tls, auditLog }: NodeSettings,
+  { tlsMode, clientCerts, tlsSan, certLifetime, auditWrites }: SecurityOptions,
+  { tls, auditLog }: Pick<NodeSettings, "tls" | "auditLog">,
   hasOwnCa: () => boolean,
 ): void {
   const reject = (flag: string, reason: string, remedy: string): never => {
@@ -86,7 +92,7 @@ interface Gap {
   readonly remedy?: string;
 }
 
-function gapIn({ tls, transport, clusterKey }: NodeSettings, bound: Addresses, { hasUsers }: Protection): Gap | null {
+function gapIn({ tls, transport, clusterKey }: PortSettings, bound: Addresses, { hasUsers }: Protection): Gap | null {
   const plain = { lack: "without TLS", ...(tls !== null && { remedy: "use --tls required" }) };
   const acceptsPlain = tls === null || tls.mode === "both";
   if (!isLoopback(bound.service.host)) {

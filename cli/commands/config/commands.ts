@@ -7,7 +7,8 @@ const check = command({
   path: ["config", "check"],
   connects: false,
   summary: "Validate a configuration file",
-  description: "Prints each error with its line number. Exits with 2 if the file is invalid.",
+  description:
+    "Prints each error with its line number. Exits with 2 if the file is invalid, or if a start with only this file would be refused for an unprotected port or a setting without effect.",
   args: { file: required(text, "a TOML file") },
   examples: [
     { command: "proa config check node.toml", description: "before a node is started with it" },

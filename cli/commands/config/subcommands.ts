@@ -2,19 +2,20 @@
 import { configFileOf, readConfig, type ConfigFile, type LocatedConfigIssue } from "../../config/config_file.ts";
 import { settingNames, settingOf, type NodeSettingName } from "../../../src/server/node_settings.ts";
 import { keysOf } from "../../config/setting_flags.ts";
-import { conflictOf, sourcedSettings, valuesOf, variableOf } from "../../config/resolve.ts";
+import { conflictOf, etcdConflictOf, sourcedSettings, valuesOf, variableOf } from "../../config/resolve.ts";
 import type { TomlValue } from "../../../src/server/setting_types.ts";
 import { jsonSchema } from "../../config/schema.ts";
 import { kebabCase } from "../../parser/command.ts";
-import type { Context } from "../../context.ts";
+import type { Context, Environment } from "../../context.ts";
 import type { RequestOf } from "../index.ts";
 import { effectiveSettings } from "./effective.ts";
+import { startRefusalOf } from "./start_guards.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 /** Prints the errors in the file at `path`. Throws USAGE if there are any. */
-export function checkConfig({ file: path }: RequestOf<"config check">, { output }: Context): void {
+export async function checkConfig({ file: path }: RequestOf<"config check">, { env, output }: Context): Promise<void> {
   const parsed = readConfig(path);
-  const errors = parsed.ok ? conflictsOf(parsed.file) : parsed.mistakes;
+  const errors = parsed.ok ? await conflictsOf(parsed.file, env) : parsed.mistakes;
   const missing = parsed.ok ? missingIn(parsed.file) : [];
   output.result({ ok: errors.length === 0, file: path, mistakes: errors, missing }, () =>
     errors.length > 0 ? errors.map((error) => errorLine(path, error)).join("") : validText(path, missing),
@@ -66,10 +67,14 @@ export function printExample(_request: unknown, { output }: Context): void {
   output.result({ toml }, () => toml);
 }
 
-/** Conflicts between the settings of a file and the defaults. */
-function conflictsOf(file: ConfigFile): readonly LocatedConfigIssue[] {
-  const conflict = conflictOf(valuesOf(sourcedSettings({ typed: {}, env: {}, file })));
-  if (conflict === null) return [];
+/** Conflicts between the settings of a file and the defaults, and the refusals of a start. */
+async function conflictsOf(file: ConfigFile, env: Environment): Promise<readonly LocatedConfigIssue[]> {
+  const values = valuesOf(sourcedSettings({ typed: {}, env: {}, file }));
+  const conflict = conflictOf(values) ?? etcdConflictOf(values, values);
+  if (conflict === null) {
+    const refusal = await startRefusalOf(file, env);
+    return refusal === null ? [] : [{ line: null, key: "", message: `${refusal.message}; ${String(refusal.hint)}` }];
+  }
   const { name, message } = conflict;
   return [{ line: file.values.get(name)?.line ?? null, key: settingOf(name).key, message }];
 }
