@@ -7,8 +7,9 @@ import type { Context } from "../../context.ts";
 import type { RequestOf } from "../index.ts";
 import { twinReason, twinsOf } from "../../export/twin_names.ts";
 import { rejectNodeFile } from "../../output/node_file_check.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
+import { usagesIn } from "../../../src/net/tls/inspect.ts";
 import { namesIn } from "../../../src/net/tls/names.ts";
 import { readPemFile } from "../../../src/net/tls/pem.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
@@ -85,7 +86,10 @@ async function issue(
     return { name, hosts, kind, file: name, subject: { commonName: name, hosts }, days };
   });
   const issued = await whileLocked({ runtime, directory }, () => {
-    for (const { name } of requests) rejectTwin(directory, name);
+    for (const { name } of requests) {
+      rejectTwin(directory, name);
+      rejectOtherKind(join(directory, `${name}.crt`), kind);
+    }
     return writeCertificates(signer(), directory, requests);
   });
   const lines = issued.map(({ name, hosts, cert, key, until }) => {
@@ -109,6 +113,17 @@ function rejectTwin(directory: string, name: string): void {
   if (present !== undefined && namesIn(new X509Certificate(present).raw).subject.commonName === name) return; // a renewal
   throw new ProaError("USAGE", `Cannot write ${path}: ${twinReason(file, twin)}`, {
     hint: "choose another directory with --dir, or delete the files of the other name",
+  });
+}
+
+/** A node would stop at its next start with a client's certificate, and a client would gain the rights of a node. */
+function rejectOtherKind(path: string, kind: IssueOptions["kind"]): void {
+  const [present] = unlessFailed(() => readPemFile(path).certificates) ?? [];
+  const usages = present === undefined ? null : orNull(() => usagesIn(new X509Certificate(present).raw));
+  const found = usages === null ? kind : usages.includes("server") ? "node" : "client";
+  if (found === kind) return;
+  throw new ProaError("USAGE", `Cannot replace ${path}: it is the certificate of a ${found}`, {
+    hint: "choose another name, or another directory with --dir",
   });
 }
 
