@@ -16,7 +16,8 @@ const before = { voters: [1, 2, 3], learners: [] };
 
 /** A node of the cluster above that answers changes as `react` says; `sent` holds their bodies. */
 function clusterNode(sent: unknown[], react: (body: Readonly<Record<string, unknown>>) => ReturnType<typeof ok>) {
-  return readyNode(({ method, body }: Received) => {
+  return readyNode(({ method, path, body }: Received) => {
+    if (path.startsWith("/v1/machine")) return ok({ certificates: [] });
     if (method === "GET") return ok(members);
     const text = new TextDecoder().decode(body);
     sent.push(JSON.parse(text));

@@ -5,16 +5,20 @@ import { isTypedCommand } from "../../input/typed_command.ts";
 import { canAsk, requireConfirmation } from "../../input/confirmation.ts";
 import { stdoutIsTerminal, warn } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
 import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { connectedText, noteCommand } from "../../client/suggested_commands.ts";
+import { clusterAccessOf } from "../../client/client.ts";
+import { insecureFlags } from "../../../src/api/learner_start.ts";
+import { joinCommand, quoteLine } from "../../../src/lib/shell_quote.ts";
+import { isMemberName } from "../../../src/net/tls/member_certificate.ts";
 import { adminOf } from "../../client/admin.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
 import { recentScrubsText, unverifiedText } from "../../../src/api/scrub_text.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
-import { featureLevels } from "../../../src/wire/mod.ts";
+import { defaultSpace, featureLevels } from "../../../src/wire/mod.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { memberList } from "../../parser/values.ts";
 import type { RequestOf } from "../index.ts";
@@ -67,8 +71,8 @@ export async function add(
     if (plan) return showPlan(added, context);
     if (learner) return printChange(context, added, `node ${id} added as a learner`);
   }
-  const promoted = await promoteOnce(id, false, context).catch((error: unknown) => {
-    throw error instanceof ProaError && error.applied === "no" ? notPromotedError(add, error, context) : error;
+  const promoted = await promoteOnce(id, false, context).catch(async (error: unknown) => {
+    throw error instanceof ProaError && error.applied === "no" ? await notPromotedError(add, error, context) : error;
   });
   printChange(context, promoted, `node ${id} votes   ${changeText(promoted)}`);
 }
@@ -90,16 +94,36 @@ function requireSameAddresses({ id, replicate, service }: MemberAddresses, given
 }
 
 /** The error for a node that was added as a learner but not promoted. */
-function notPromotedError(member: MemberAddresses, error: ProaError, context: Context): ProaError {
-  const { id } = member;
+async function notPromotedError(
+  member: Required<MemberAddresses>,
+  error: ProaError,
+  context: Context,
+): Promise<ProaError> {
+  const { id, replicate, service } = member;
   const host = rememberHosts([{ servers: [member] }], context).get(id);
   const reason = error.code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : error.message;
+  const start = `start it ${host === undefined ? "" : `on ${host} `}with`;
+  const endpoints = endpointsOf(context).join(",");
+  const machine = await clusterAccessOf(context)
+    .clientFor(defaultSpace) // the command's own deadline has passed
+    .call("GET /v1/machine", {}, "inspect the node")
+    .catch(nullIfFailed);
+  const flags = quoteLine([
+    "--id",
+    `${id}`,
+    "--join",
+    endpoints,
+    "--data",
+    `n${id}`,
+    ...insecureFlags(member, machine),
+  ]);
+  // A host that joins with a token replaces the learner at its address.
+  const join = joinCommand("TOKEN", [endpoints, "--advertise", `${replicate},${service}`]);
   return error.with({
     message: `Cannot promote learner ${id} yet: ${reason}`,
-    hint: [
-      `start it ${host === undefined ? "" : `on ${host} `}with proa node start --id ${id} --join ${endpointsOf(context).join(",")} --data n${id}, then: `,
-      proa`cluster promote ${id} --timeout 1m`,
-    ],
+    hint: machine?.certificates.some(({ name }) => isMemberName(name))
+      ? ["get a token with ", proa`token create`, `, and ${start} ${join}`]
+      : [`${start} proa node start ${flags}, then: `, proa`cluster promote ${id} --timeout 1m`],
     applied: "yes",
   });
 }

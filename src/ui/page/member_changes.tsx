@@ -2,6 +2,7 @@
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
+import { insecureFlags } from "../../api/learner_start.ts";
 import type { Json } from "../../api/types.ts";
 import { hostsOf } from "../../lib/node_hosts.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
@@ -205,7 +206,9 @@ function finishChange(change: Json<"memberChange">, { needsCaRotation }: { reado
   closeForms();
   if ("add" in change) {
     const { id } = change.add;
-    const command = proa`node start --id ${id} --join ${knownServices()[0] ?? location.host} --data ${`./n${id}`}`;
+    const [machine = null] = diagnosis.value?.examination.machines.values() ?? [];
+    const flags = ["--data", `./n${id}`, ...insecureFlags(change.add, machine)];
+    const command = proa`node start --id ${id} --join ${knownServices()[0] ?? location.host} ${flags}`;
     const host = hostsOf([change.add]).get(id) ?? "its host";
     nextStep.value = { text: `The node was added as a learner. Start it on ${host}, then promote it:`, command };
   } else if (needsCaRotation) {
