@@ -108,6 +108,16 @@ export function encryptedWith(set: SuggestedCommand): Hint {
   return ["age-keygen -o identity.txt; ", set, ' backup_recipients="$(age-keygen -y identity.txt)"'];
 }
 
+/** The command that schedules backups. It also creates a key, unless the cluster has recipients or has declined them. */
+export function scheduleCommand({ backup }: Examination): { readonly command: Hint; readonly createsKey: boolean } {
+  const schedule = proa`cluster set backup_to=DIRECTORY`;
+  const { recipients = [], encryption_declined: isDeclined = false } = (backup ?? {}) as Partial<
+    NonNullable<typeof backup>
+  >;
+  const createsKey = recipients.length === 0 && !isDeclined;
+  return { command: createsKey ? encryptedWith(schedule) : schedule, createsKey };
+}
+
 /** An id that no current or removed member has. */
 export function unusedId(reports: Examination["reports"]): number {
   const used = reports.flatMap(({ servers, members }) => [...servers.map(({ id }) => id), ...members.retired]);

@@ -1,7 +1,7 @@
 /** The items of the production checklist that the cluster can see. They are only advice, so they change no exit code. */
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { encryptedWith, inSequence } from "../fixes.ts";
+import { scheduleCommand, inSequence } from "../fixes.ts";
 import { listText, nodesText } from "../../lib/phrases.ts";
 import { rotationCommand } from "../../lib/rotation_advice.ts";
 import { proa } from "../../lib/errors.ts";
@@ -44,14 +44,10 @@ function joinTokenFindings({ joinTokens = [] }: Examination): readonly Finding[]
   return [{ ...common, check: "join_tokens", message, command }];
 }
 
-function noBackupFindings({ backup }: Examination): readonly Finding[] {
-  if (backup?.state !== "off") return [];
+function noBackupFindings(examination: Examination): readonly Finding[] {
+  if (examination.backup?.state !== "off") return [];
   const message = "no backups are scheduled: choose an existing directory or an S3 address outside the cluster";
-  const schedule = proa`cluster set backup_to=DIRECTORY`;
-  const { recipients = [], encryption_declined: isDeclined = false } = backup as Partial<typeof backup>;
-  const needsKey = recipients.length === 0 && !isDeclined;
-  const key = needsKey ? ", and keep identity.txt, which a restore needs" : "";
-  return [
-    { ...common, check: "backups", message: message + key, command: needsKey ? encryptedWith(schedule) : schedule },
-  ];
+  const { command, createsKey } = scheduleCommand(examination);
+  const key = createsKey ? ", and keep identity.txt, which a restore needs" : "";
+  return [{ ...common, check: "backups", message: message + key, command }];
 }

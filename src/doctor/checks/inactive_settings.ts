@@ -3,7 +3,7 @@ import { byCause, type InactiveSetting, inactiveSettingsOf, inactiveText } from 
 import { joinCommand } from "../../lib/shell_quote.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { unusedId } from "../fixes.ts";
+import { scheduleCommand, unusedId } from "../fixes.ts";
 import { askAdministrator, growCommand } from "./quorum.ts";
 import { type Hint, proa } from "../../lib/errors.ts";
 
@@ -23,7 +23,7 @@ export function inactiveSettingFindings(examination: Examination): readonly Find
 function fixFor(examination: Examination, setting: InactiveSetting | undefined): Hint {
   const { isManaged, isRoot, reports } = examination;
   if (setting?.cause === "too_few_voters") return growCommand(examination);
-  if (setting?.cause === "no_backup_target") return proa`cluster set backup_to=DIRECTORY`;
+  if (setting?.cause === "no_backup_target") return scheduleCommand(examination).command;
   if (setting?.cause === "no_auto_compaction")
     return proa`cluster compact REVISION ${setting.space === "default" ? [] : ["--space", setting.space]}`;
   if (setting?.cause !== "no_spare") return proa`cluster status`;

@@ -53,7 +53,7 @@ test("changed backup settings are noted while there is no target", () =>
     await scene.client.admin.changeSettings({ backup_interval: "6h", backup_keep: 24, backup_keep_daily: 7 });
     expect(await examine(scene)).toMatchObject({
       notes: ["backup_interval and backup_keep_daily cannot act: backup_to is not set"],
-      advice: ["advice: proa cluster set backup_to=DIRECTORY"],
+      advice: [expect.stringContaining("proa cluster set backup_to=DIRECTORY backup_recipients=")],
     });
   }));
 
