@@ -93,12 +93,13 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
   };
   for (const [name, isOverridden] of Object.entries(overridden))
     if (isOverridden) throw ambiguity("cluster", `${name} names another`, parent);
-  const isCurrent = parent.context !== null && (flags.context ?? valueOf("PROA_CONTEXT")) === undefined;
-  if (isCurrent && readContexts(env).current !== parent.context)
-    throw ambiguity("cluster", "the current context has changed since", parent);
+  // Another terminal may change the current context while the job runs.
+  const hasChanged =
+    parent.context !== null &&
+    (flags.context ?? valueOf("PROA_CONTEXT") ?? readContexts(env).current) !== parent.context;
   return withSpace({
     ...own,
-    context: flags.context,
+    context: hasChanged ? (parent.context ?? undefined) : flags.context,
     endpoints: endpoints === undefined ? flags.endpoints : own.endpoints,
     ca: own.ca ?? (setByJob("PROA_CA") === undefined ? flags.ca : undefined),
     clusterId: own.clusterId ?? flags.clusterId,

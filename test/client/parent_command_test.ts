@@ -24,6 +24,10 @@ test("a job takes the flags of its parent, unless it has its own", () => {
   expect(withParentTarget({ context: "ops" }, jobOf())).toEqual({ context: "ops", space: "staging" });
 });
 
+test("a job keeps its parent's context when the current context changes", () => {
+  expect(withParentTarget({}, jobOf({}, { ...staging, flags: {} })).context).toBe("ops");
+});
+
 test("a job that names another cluster takes nothing from its parent", () => {
   for (const own of [{ context: "other" }, { endpoints: ["a:1", "b:1"], space: "own" }])
     expect(withParentTarget(own, jobOf())).toEqual(own);
@@ -39,7 +43,6 @@ test("a job that could mean either of two places is refused", () => {
   expect(withParentTarget({ context: "ops", space: "own" }, withFlag).space).toBe("own");
   for (const name of ["PROA_SPACE", "PROA_CONTEXT", "PROA_ENDPOINTS", "PROA_CONNECTION"])
     expect(() => withParentTarget({}, jobOf({ [name]: "other" }))).toThrow(`${name} names another`);
-  expect(() => withParentTarget({}, jobOf({}, { ...staging, flags: {} }))).toThrow("the current context has changed");
   const agreeing = { PROA_SPACE: "staging", PROA_CONTEXT: "ops", PROA_ENDPOINTS: "a:1,b:1" };
   expect(withParentTarget({}, jobOf(agreeing))).toEqual(staging.flags);
 });

@@ -32,6 +32,8 @@ test("a job follows the context, the endpoints and the space of its parent, and 
         [`proa lock a -e ${endpoint} --space staging -- ${get} --context here --space default`, "default"],
       ])
         expect((await bash(line)).trim(), line).toBe(output);
+      const elsewhere = "env -u PROA_PARENT proa context use gone"; // as from another terminal
+      expect(await bash(`proa context use here; proa lock a -- sh -c '${elsewhere}; ${get}'`)).toBe("default");
       expect(await bash(`PROA_SPACE=default proa lock a ${staging} -- ${get}`)).toContain("PROA_SPACE names another");
       const variables = await bash(`proa lock a ${staging} --user ada:hunter2 -- env`);
       expect(variables).toMatch(/^(?!.*hunter2).*PROA_PARENT=/s);
