@@ -5,8 +5,10 @@
 import { ProaError } from "../../src/lib/errors.ts";
 import type { Environment } from "../context.ts";
 
-/** A CRLF inside a word is a line break of a multiline value. */
-const strayReturn = /\r(?!\n)/;
+/** A word of several lines is a text with its own line endings, and no name. */
+function hasStrayReturn(word: string): boolean {
+  return word.includes("\r") && !word.includes("\n");
+}
 
 /** The variables that are read without their surrounding whitespace, and the data that proa passes to a program. */
 const exemptVariables =
@@ -16,7 +18,7 @@ const hint = "convert the script from Windows line endings (CRLF) to LF, for exa
 
 /** Throws USAGE. The message does not quote the word, which may be a secret. */
 export function rejectReturnsInWords(words: readonly string[]): void {
-  const at = words.findIndex((word) => strayReturn.test(word));
+  const at = words.findIndex(hasStrayReturn);
   if (at === -1) return;
   const place = at === words.length - 1 ? "its last word" : `word ${at + 1} after proa`;
   throw new ProaError("USAGE", `Cannot read the command line: ${place} contains a carriage return`, {
@@ -27,7 +29,7 @@ export function rejectReturnsInWords(words: readonly string[]): void {
 /** Throws USAGE for a variable of proa. */
 export function rejectReturnsInVariables(env: Environment): void {
   const name = Object.keys(env).find(
-    (each) => each.startsWith("PROA_") && !exemptVariables.test(each) && strayReturn.test(env[each] ?? ""),
+    (each) => each.startsWith("PROA_") && !exemptVariables.test(each) && hasStrayReturn(env[each] ?? ""),
   );
   if (name !== undefined) throw new ProaError("USAGE", `Cannot use ${name}: it contains a carriage return`, { hint });
 }
