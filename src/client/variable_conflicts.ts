@@ -18,9 +18,11 @@ export function rejectEmptyVariables(target: Target, env: Variables): void {
       hint: `set it to the name of a ${subject}; to connect without it, run: ${unsetCommand(name)}`,
     });
   const { context, endpoints, clusterId, space } = target;
-  const cluster =
-    context ?? endpoints ?? clusterId ?? valueOf("PROA_ENDPOINTS", env) ?? valueOf(connectionVariable, env);
-  if (isEmpty("PROA_CONTEXT") && cluster === undefined) throw refusal("PROA_CONTEXT", "context");
+  if (isEmpty("PROA_CONTEXT") && (context ?? clusterId ?? valueOf(connectionVariable, env)) === undefined) {
+    // Beside endpoints, the current context may still select the space and the user.
+    const hasEndpoints = (endpoints ?? valueOf("PROA_ENDPOINTS", env)) !== undefined;
+    if (!hasEndpoints || readContexts(env).current !== null) throw refusal("PROA_CONTEXT", "context");
+  }
   if (!isEmpty("PROA_SPACE") || space !== undefined) return;
   if (context === undefined || contextNamed(readContexts(env), context).space === undefined)
     throw refusal("PROA_SPACE", "space");

@@ -31,9 +31,11 @@ test("an empty PROA_SPACE or PROA_CONTEXT does not select the default for a writ
     }
     for (const flag of [`-e ${endpoint}`, "--context plain"])
       expect(await proa(`PROA_SPACE= proa put k 1 ${flag}`)).toEndWith("exit 2");
+    expect(await proa(`PROA_CONTEXT= PROA_ENDPOINTS=${endpoint} proa put k 1`)).toEndWith("exit 2");
     expect(await client.revision()).toBe(1);
+    await proa("proa context use --none");
     for (const line of [
-      "PROA_SPACE= proa put k 1 --space default",
+      `PROA_SPACE= proa put k 1 --space default -e ${endpoint}`,
       "PROA_SPACE= PROA_CONTEXT= proa put k 1 --context named",
       `PROA_CONTEXT= PROA_ENDPOINTS=${endpoint} proa put k 1`,
     ])
