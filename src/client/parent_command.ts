@@ -85,17 +85,21 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
     return own;
   }
 
+  const saved = parent.context === null ? undefined : readContexts(env).contexts.get(parent.context);
+  const isOfParentCluster = (endpoint: string): boolean =>
+    isOfParent(endpoint) || listsEndpoint(saved?.endpoints ?? [], endpoint);
   // A flag of the parent has overridden these variables. The job may rely on them, or may have set them to the same value.
   const overridden = {
     PROA_CONNECTION: valueOf("PROA_CONNECTION") !== undefined && !parent.usesConnectionVariable,
     PROA_CONTEXT: (valueOf("PROA_CONTEXT") ?? parent.context) !== parent.context,
-    PROA_ENDPOINTS: endpoints === undefined && listed?.some(isOfParent) === false,
+    PROA_ENDPOINTS: endpoints === undefined && listed?.some(isOfParentCluster) === false,
   };
   for (const [name, isOverridden] of Object.entries(overridden))
     if (isOverridden) throw ambiguity("cluster", `${name} names another`, parent);
   // Another terminal may change the current context while the job runs.
   const hasChanged =
     parent.context !== null &&
+    (saved !== undefined || own.endpoints === undefined) && // a job may have contexts of its own
     (flags.context ?? valueOf("PROA_CONTEXT") ?? readContexts(env).current) !== parent.context;
   return withSpace({
     ...own,

@@ -26,6 +26,8 @@ test("a job takes the flags of its parent, unless it has its own", () => {
 
 test("a job keeps its parent's context when the current context changes", () => {
   expect(withParentTarget({}, jobOf({}, { ...staging, flags: {} })).context).toBe("ops");
+  // This job has no such context.
+  expect(withParentTarget({ endpoints: ["a:1"] }, jobOf({}, { ...staging, flags: {} })).context).toBeUndefined();
 });
 
 test("a job that names another cluster takes nothing from its parent", () => {
