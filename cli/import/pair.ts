@@ -14,7 +14,7 @@ export interface Pair {
   readonly dropped: "lease" | "flags" | "lock" | "leased_key" | null;
   /** Set if the value `{}` stands for a mapping without members, which merges with the mapping of another layer. */
   readonly isEmptyMapping?: boolean;
-  /** Set if the value is empty without quotes, as an unset variable leaves it in a template. */
+  /** Set if the value, or a part of its list, is empty without quotes, as an unset variable leaves it in a template. */
   readonly isBlank?: boolean;
 }
 

@@ -55,17 +55,12 @@ export function flatten(document: unknown, lines: DocumentLines): FlatDocument {
     if (seen.has(key)) throw badLine(lines.lineOf(key), `two entries give the key ${JSON.stringify(key)}`);
     seen.add(key);
     addPath(paths, leaf);
-    if (Array.isArray(value) && hasBlank(value, 0))
-      throw badLine(
-        lines.lineOf(key),
-        `the list ${JSON.stringify(key)} has a blank value`,
-        "give the value, or write null",
-      );
     if (value === blank) blanks.push(key);
     if (value === null || value === blank) result.nulls.push(key);
     else {
       const pair = locatedPair(leafFields(key, value), () => lines.lineOf(key));
-      result.pairs.push(membersOf(value, 0) === null ? pair : { ...pair, isEmptyMapping: true });
+      if (membersOf(value, 0) !== null) result.pairs.push({ ...pair, isEmptyMapping: true });
+      else result.pairs.push(hasBlank(value, 0) ? { ...pair, isBlank: true } : pair);
     }
   });
   return result;

@@ -275,12 +275,15 @@ test("an unquoted blank of .env or INI replaces no stored value, but empty quote
     expect(await proa("proa kv import --prefix app/", exported)).not.toContain("exit");
   }));
 
-test("a blank value inside a YAML list is an error, and a null is stored", () =>
+test("a YAML list with a blank replaces no other stored value, but a list with a null does", () =>
   withCommands(async ({ node, proa }) => {
-    const apply = (list: string) => proa("proa kv apply - --prefix app/", `old: &unset\nhosts:\n${list}\n`);
-    for (const list of ["  -\n  - b", "  - [a, *unset]", "  - name: a\n    pw:"])
-      expect(await apply(list)).toMatch(/line 2: the list "hosts" has a blank value\n.*write null\nexit 2$/s);
-    await apply('  - null\n  - ""');
+    const write = (verb: string, list: string) =>
+      proa(`proa kv ${verb} - --prefix app/`, `old: &unset\nhosts:\n${list}\n`);
+    for (const verb of ["apply", "import", "apply"]) expect(await write(verb, "  - ping:")).not.toContain("exit");
+    for (const verb of ["apply", "import"])
+      for (const list of ["  -\n  - b", "  - [a, *unset]", "  - name: a\n    pw:"])
+        expect(await write(verb, list)).toMatch(/are blank: app\/hosts\n.*null in a list\nexit 6$/s);
+    await write("apply", '  - null\n  - ""');
     expect((await node.client.get("app/hosts")).text).toBe('[null,""]');
   }));
 

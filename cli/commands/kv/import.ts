@@ -245,7 +245,9 @@ async function blankRefusalIn(client: Client, pairs: readonly Pair[], { ifAbsent
         throw error;
       }),
     );
-    for (const stored of await Promise.all(gets)) if (stored !== null && stored.value.length > 0) keys.push(stored.key);
+    for (const [at, stored] of (await Promise.all(gets)).entries())
+      if (stored?.value.length && Buffer.compare(stored.value, batch[at]?.command.value ?? stored.value) !== 0)
+        keys.push(stored.key);
   }
   return blankRefusal(keys);
 }

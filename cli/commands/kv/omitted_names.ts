@@ -39,14 +39,18 @@ export function omissionRefusal(source: Source, deletions: Deletions, { label, i
   return null;
 }
 
-/** `keys` have a stored value that is not empty, and a pair with `isBlank`. */
+/** `keys` have another stored value that is not empty, and a pair with `isBlank`. */
 export function blankRefusal(
   keys: readonly Uint8Array[],
   label = "",
 ): (InputRefusal & { readonly hint: string }) | null {
   if (keys.length === 0) return null;
-  const problem = `${label}these keys would be emptied, because their values are blank: ${shortList(keys.map(escapeBytes))}`;
-  return { reason: "unwritable_key", problem, hint: 'give them a value, or write "" to empty them' };
+  const problem = `${label}these keys would lose a value, because their values or parts of their lists are blank: ${shortList(keys.map(escapeBytes))}`;
+  return {
+    reason: "unwritable_key",
+    problem,
+    hint: 'give them a value, or write "" for an empty value, or null in a list',
+  };
 }
 
 /** Names the files and the nulls that have no effect. */
