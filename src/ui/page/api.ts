@@ -27,7 +27,7 @@ export interface Failure {
   /** Is shown to the user. */
   readonly message: string;
   readonly hint: string;
-  /** Whether a write may have been applied all the same. */
+  /** Whether a write may have been applied despite its error. */
   readonly isUncertain?: boolean;
 }
 
