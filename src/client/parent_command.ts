@@ -103,7 +103,7 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
     (flags.context ?? valueOf("PROA_CONTEXT") ?? readContexts(env).current) !== parent.context;
   return withSpace({
     ...own,
-    context: hasChanged ? (parent.context ?? undefined) : flags.context,
+    context: hasChanged ? parent.context : flags.context,
     endpoints: endpoints === undefined ? flags.endpoints : own.endpoints,
     ca: own.ca ?? (setByJob("PROA_CA") === undefined ? flags.ca : undefined),
     clusterId: own.clusterId ?? flags.clusterId,
