@@ -77,7 +77,7 @@ export async function readInputs(request: InputRequest, context: Notes, spool: V
   return input;
 }
 
-/** Checks each deleted key against the input that has removed it. A blank value may stand in for a later layer's value. */
+/** Checks each deleted key against the input that has removed it. A blank value may be a placeholder for a later layer's value. */
 export function omissionRefusalOf(input: ApplyInput, deletions: Deletions): Refusal | null {
   for (const [layer, own] of deletionsByLayer(input, deletions)) {
     const isUsed = (name: string): boolean => input.layers.length > 1 && input.merged.isPlaceholder(layer, name);
