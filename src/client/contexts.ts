@@ -72,13 +72,8 @@ export function needsConnectionVariable({ endpoints }: ConnectionSettings, { env
   return text !== undefined && (text.trim() !== "" || (endpoints === undefined && contextInVariable(env) === null));
 }
 
-/** The value of a variable without its surrounding whitespace; undefined if that leaves nothing. */
-export function variableIn(env: Variables, name: string): string | undefined {
-  return env[name]?.trim() || undefined;
-}
-
 function contextInVariable(env: Variables): string | null {
-  return variableIn(env, "PROA_CONTEXT") ?? null;
+  return env["PROA_CONTEXT"]?.trim() || null;
 }
 
 /** Reads no file. */
@@ -135,7 +130,7 @@ export function givenCredentials(user: string | undefined, env: Variables): Conn
   return {
     user: name,
     password: password.length > 0 ? password.join(":") : env["PROA_PASSWORD"],
-    token: variableIn(env, "PROA_TOKEN"),
+    token: env["PROA_TOKEN"]?.trim() || undefined,
   };
 }
 
