@@ -92,13 +92,13 @@ export const wholeNodeMutants: readonly Mutant[] = [
   }),
   mutant("a lock ignores its predecessor", {
     file: "src/client/leases/lock_queue.ts",
-    find: "predecessors.length < this.request.holders",
-    replace: "predecessors.length <= this.request.holders",
+    find: ".length < this.request.holders",
+    replace: ".length <= this.request.holders",
   }),
   mutant("a semaphore enters an exclusive lock", {
     file: "src/client/leases/lock_queue.ts",
-    find: "if (holders === 1) return true;",
-    replace: "if (holders >= 1) return true;",
+    find: "this.request.holders > 1",
+    replace: "this.request.holders < 1",
   }),
   mutant("a holder does not watch its key", {
     file: "src/client/leases/lock_queue.ts",

@@ -25,7 +25,7 @@ async function costOf({ cluster, world }: Scene, work: () => Promise<unknown>) {
 async function crowd({ client, world }: Scene, name: string, count: number, holders = 1) {
   const locks = Array.from({ length: count }, (_, at) => client.lock(name, { ttlMs, holders, command: `job${at}` }));
   for (const lock of locks) lock.catch(() => undefined);
-  await until(async () => (await client.range({ prefix: `/proa/lock/${name}/` })).items.length === count);
+  await until(async () => (await client.range({ prefix: `/proa/lock/${name}/` })).items.length >= count);
   await world.sleep(300);
   return locks;
 }
@@ -43,6 +43,31 @@ for (const holders of [1, 5])
       expect(costs[1]).toEqual(costs[0]);
       expect(costs[0][1].requests).toBe(3); // the grant, the put and the oldest entry; the poll stays open
     }));
+
+test("a semaphore behind an exclusive entry waits for that entry alone", () =>
+  inVirtualTime(async (scene) => {
+    const { client } = scene;
+    await client.put("/proa/lock/l/etcd", "");
+    const locks = await crowd(scene, "l", 20, 5);
+    await client.put("/proa/lock/l/late", "");
+    expect((await costOf(scene, () => client.delete("/proa/lock/l/late"))).requests).toBe(1);
+    await client.delete("/proa/lock/l/etcd");
+    await Promise.all(locks.slice(0, 5));
+  }));
+
+test("a semaphore finds an exclusive entry after hundreds of holders, also if the node cannot order the queue", () =>
+  inVirtualTime({ nodes: 1 }, async (scene) => {
+    const { client, world, newSession } = scene;
+    const holders = 300;
+    await Promise.all(await crowd(scene, "l", 260, holders));
+    for (const { library } of [newSession({}), newSession({ lacksQueueQueries: true })]) {
+      await client.put("/proa/lock/l/etcd", "");
+      const lock = library.lock("l", { holders });
+      expect(await Promise.race([lock, world.sleep(1000).then(() => "waits")])).toBe("waits");
+      await client.delete("/proa/lock/l/etcd");
+      await (await lock).release();
+    }
+  }));
 
 test("one revision that frees several places wakes as many waiters, and no more", () =>
   inVirtualTime(async (scene) => {
@@ -152,9 +177,9 @@ test("a follower learns of a release without waiting for the next entry", () =>
 
 test("a past leader is read from a queue of several pages on a node that cannot order it", () =>
   inVirtualTime({ nodes: 1 }, async ({ client, newSession }) => {
-    const large = "x".repeat(2 ** 20);
     const { revision } = await client.put("/proa/lock/e/z", "first");
-    for (let at = 0; at < 9; at++) await client.put(`/proa/lock/e/${at}`, large);
+    await Promise.all(Array.from({ length: 1100 }, (_, at) => client.put(`/proa/lock/e/${at}`.padEnd(8000), "")));
+    expect((await client.range({ prefix: "/proa/lock/e/" }, { keysOnly: true })).next).not.toBe(null);
     const past = await client.revision();
     await client.delete("/proa/lock/e/z");
     const { library } = newSession({ lacksQueueQueries: true });

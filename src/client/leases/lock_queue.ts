@@ -13,8 +13,8 @@ import { operandWords } from "../../lib/shell_quote.ts";
 import { anySignal } from "../../lib/signals.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
-import { featureLevels, nullIfUnknownToNode } from "../../wire/mod.ts";
-import type { CallOptions } from "../calls.ts";
+import { createdLimitMax, featureLevels, nullIfUnknownToNode } from "../../wire/mod.ts";
+import type { CallOptions, WatchSelection } from "../calls.ts";
 import { isOtherHistory } from "../history_pin.ts";
 import { bytesOf, type Bytes, type KeyValue } from "../keys/key_value.ts";
 import { putOperation } from "../keys/operations.ts";
@@ -61,8 +61,6 @@ const refusedPollMs = 1000;
 const watchDelayMs = 20;
 /** A waiter reads the oldest entry after this time, so that a short wait costs no further request. Milliseconds. */
 const agreementDelayMs = 100;
-/** The most older holders that one request reads. An entry with more reads the whole queue in pages. */
-const predecessorsMax = 256;
 
 /** An entry in the queue of a lock. */
 export class QueueEntry {
@@ -159,19 +157,24 @@ export class QueueEntry {
   /** One step of the wait. It returns `taken` only after it has waited for a while. */
   private async awaitChange(signal: AbortSignal): Promise<Turn> {
     if (!this.isAnnounced) await this.announce(signal);
-    const turn = await this.poll(signal).catch(nullIfUnknownToNode);
-    if (turn === null) return this.awaitDeletion(signal);
-    if (turn === "held" && !(await this.mayShare(signal))) return this.awaitDeletion(signal);
+    const turn = (await this.poll(signal).catch(nullIfUnknownToNode)) ?? (await this.awaitDeletion(signal));
+    if (turn === "held" && this.request.holders > 1) return this.awaitAgreement(signal);
     return turn === "waiting" ? "taken" : turn;
   }
 
-  /** Whether the older entries allow this one beside them. An exclusive entry has none at its turn. */
-  private async mayShare(signal: AbortSignal): Promise<boolean> {
+  /** At the turn of a semaphore's entry: if an older entry has another number of holders, waits for its deletion. */
+  private async awaitAgreement(signal: AbortSignal): Promise<Turn> {
     const { prefix, holders } = this.request;
-    if (holders === 1) return true;
-    const request = { prefix, limit: Math.min(holders, predecessorsMax), before: this.token };
-    const { items, matches } = await readQueueHead(this.sessions.client, request, this.readOptions(signal));
-    return items.length === matches && items.every((item) => this.agreesWith(item));
+    const limit = Math.min(holders, createdLimitMax);
+    for (let after = 0; ;) {
+      const request = { prefix, limit, after, before: this.token };
+      const { items, matches, revision } = await readQueueHead(this.sessions.client, request, this.readOptions(signal));
+      if (after === 0) this.requireAgreement(items);
+      const blocker = items.find((item) => !this.agreesWith(item));
+      if (blocker !== undefined) return this.watchDeletion({ key: blocker.key }, revision, signal);
+      if (items.length === matches) return "held";
+      after = lastOf(items).createRevision;
+    }
   }
 
   /** Rejects if the oldest entry has another number of holders, so that this client need not wait for its turn to learn that. */
@@ -237,24 +240,26 @@ export class QueueEntry {
   }
 
   /**
-   * Reads the whole queue. If the lock is taken, returns only after an entry was deleted. This is the wait behind an entry
-   * with another number of holders. Compatibility (0.6.0): nodes cannot wait for a turn.
+   * The poll for a queue that the node cannot order. Reads all keys, and returns `taken` only after an entry was deleted.
+   * Compatibility (0.6.0): nodes cannot wait for a turn.
    */
   private async awaitDeletion(signal: AbortSignal): Promise<Turn> {
     const { client } = this.sessions;
     const { prefix, holders } = this.request;
-    void this.guard(); // the watch below does not show a loss of the own key
-    const { queue, revision } = await readQueue(client, prefix, {
-      ...this.readOptions(signal),
-      keysOnly: holders === 1,
-    });
-    const turn = this.turnIn(queue);
+    const { queue, revision } = await readQueue(client, prefix, { ...this.readOptions(signal), keysOnly: true });
+    const turn = this.turnByPosition(queue);
     if (turn !== "taken") return turn;
     // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
     const watched = holders === 1 ? { key: lastOf(this.predecessorsIn(queue)).key } : { prefix };
+    return this.watchDeletion(watched, revision, signal);
+  }
+
+  /** Returns after the first deletion in `watched` that follows `revision`. */
+  private async watchDeletion(watched: WatchSelection, revision: number, signal: AbortSignal): Promise<"taken"> {
+    void this.guard(); // this watch need not show a loss of the own key
     const options = this.session.pin.add({ from: revision + 1, only: "delete", signal } as const);
-    for await (const { events } of client.watch(watched, options)) if (events.length > 0) break;
-    return turn;
+    for await (const { events } of this.sessions.client.watch(watched, options)) if (events.length > 0) break;
+    return "taken";
   }
 
   /** A read of a waiter may take as long as its session lasts. */
@@ -283,13 +288,18 @@ export class QueueEntry {
     return createRevision === this.token && lease === this.session.lease.id;
   }
 
+  /** Needs the values of `queue`. */
   private turnIn(queue: readonly KeyValue[]): Turn {
-    if (!queue.some((item) => this.isOwn(item))) return "lost";
+    const turn = this.turnByPosition(queue);
+    if (turn === "lost") return turn;
     const predecessors = this.predecessorsIn(queue).toSorted((a, b) => a.createRevision - b.createRevision);
     this.requireAgreement(predecessors);
-    return predecessors.length < this.request.holders && predecessors.every((item) => this.agreesWith(item))
-      ? "held"
-      : "taken";
+    return predecessors.every((item) => this.agreesWith(item)) ? turn : "taken";
+  }
+
+  private turnByPosition(queue: readonly KeyValue[]): Turn {
+    if (!queue.some((item) => this.isOwn(item))) return "lost";
+    return this.predecessorsIn(queue).length < this.request.holders ? "held" : "taken";
   }
 
   private predecessorsIn(queue: readonly KeyValue[]): readonly KeyValue[] {

@@ -1,8 +1,11 @@
 /** Reads the oldest entries of a queue, in a time that does not depend on its length. */
+import { ProaError } from "../../lib/errors.ts";
 import { type CreatedResponse, nullIfUnknownToNode, readCreatedResponse, writeCreatedQuery } from "../../wire/mod.ts";
 import { checkedRevision } from "../arguments.ts";
 import type { OperationRunner, ReadOptions } from "../calls.ts";
+import { isOtherHistory } from "../history_pin.ts";
 import { KeyValue } from "../keys/key_value.ts";
+import { getOperation } from "../keys/operations.ts";
 import { rangeOf } from "../keys/selection.ts";
 import type { Operation } from "../operation.ts";
 import type { SessionClient } from "./session.ts";
@@ -15,7 +18,8 @@ export type QueueHead = CreatedResponse<KeyValue>;
 interface HeadRequest {
   readonly prefix: string;
   readonly limit: number;
-  /** Selects only the entries that were created before this revision. */
+  /** Select only the entries that were created between these revisions, exclusively. */
+  readonly after?: number;
   readonly before?: number;
 }
 
@@ -29,21 +33,33 @@ export async function readQueueHead(
   request: HeadRequest,
   options: HeadOptions,
 ): Promise<QueueHead> {
-  const { prefix, limit, before = Number.MAX_SAFE_INTEGER } = request;
-  const head = await client.run(headOperation({ prefix, limit, before }, options), options).catch(nullIfUnknownToNode);
-  if (head !== null) return head;
-  // Compatibility (0.6.0): nodes cannot order a range.
-  const { queue, revision } = await readQueue(client, prefix, options);
-  const matches = queue.filter(({ createRevision }) => createRevision < before);
-  const items = matches.sort((a, b) => a.createRevision - b.createRevision).slice(0, limit);
-  return { revision, count: queue.length, matches: matches.length, items };
+  const complete = { after: 0, before: Number.MAX_SAFE_INTEGER, ...request };
+  const head = await client.run(headOperation(complete, options), options).catch(nullIfUnknownToNode);
+  return head ?? sortHere(client, complete, options);
+}
+
+/** For a queue that the node cannot order. Values may be on disk, so only those of the result are read. */
+async function sortHere(client: QueueClient, request: Required<HeadRequest>, options: HeadOptions): Promise<QueueHead> {
+  const { prefix, limit, after, before } = request;
+  const { queue, revision } = await readQueue(client, prefix, { ...options, keysOnly: true });
+  const matches = queue.filter(({ createRevision }) => after < createRevision && createRevision < before);
+  const oldest = matches.sort((a, b) => a.createRevision - b.createRevision).slice(0, limit);
+  const read = { consistency: options.consistency ?? "linearizable", revision: options.revision ?? revision };
+  try {
+    const items = await Promise.all(oldest.map(({ key }) => client.run(getOperation(key, read), options)));
+    return { revision, count: queue.length, matches: matches.length, items: items.filter((item) => item !== null) };
+  } catch (error) {
+    const isCompacted = error instanceof ProaError && error.code === "COMPACTED" && !isOtherHistory(error);
+    if (!isCompacted || options.revision !== undefined) throw error;
+    return sortHere(client, request, options);
+  }
 }
 
 function headOperation(
-  { prefix, limit, before }: Required<HeadRequest>,
+  { prefix, limit, after, before }: Required<HeadRequest>,
   { consistency = "linearizable", revision }: HeadOptions,
 ): Operation<QueueHead | null> {
-  const selection = { order: "oldest", createdMin: 0, createdMax: before - 1, limit, keysOnly: false } as const;
+  const selection = { order: "oldest", createdMin: after + 1, createdMax: before - 1, limit, keysOnly: false } as const;
   const query = { ...rangeOf({ prefix }), ...selection, revision: checkedRevision(revision) };
   return {
     kind: "read",
