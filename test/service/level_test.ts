@@ -82,6 +82,26 @@ describe("the cluster feature level", () => {
       expect([status, answer]).toEqual([200, { agreed: 1 }]);
     }));
 
+  test("is raised although the leader loses leadership before the commit", async () => {
+    for (const via of ["leader", "follower"] as const)
+      await inVirtualTime({ level: 0 }, async ({ cluster, world, ...nodes }) => {
+        await cluster.isolate(nodes.leader.id);
+        const request = { body: { level: 1 }, headers: { "X-Proa-Timeout-Ms": "30000" } };
+        const raising = send(nodes[via].url, "POST /v1/level", request);
+        await world.sleep(10_000);
+        cluster.heal();
+        expect(await raising).toMatchObject({ status: 200, answer: { agreed: 1 } });
+      });
+  });
+
+  test("has an unknown outcome if no leader commits it in time", () =>
+    inVirtualTime({ level: 0 }, async ({ cluster, leader }) => {
+      await cluster.isolate(leader.id);
+      const request = { body: { level: 1 }, headers: { "X-Proa-Timeout-Ms": "30000" } };
+      const { answer } = await send(leader.url, "POST /v1/level", request);
+      expect(answer).toMatchObject({ error: { code: "OUTCOME_UNKNOWN", applied: "unknown" } });
+    }));
+
   test("is not raised while a member runs an older build or does not respond", () =>
     inVirtualTime({ level: 0 }, async ({ cluster, leader, follower, other: { id } }) => {
       const status = JSON.stringify(report({ id, role: "follower", term: 1, leader: leader.id }));

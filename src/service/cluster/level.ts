@@ -55,7 +55,7 @@ export async function agreeOnLevel(call: Call, level: number): Promise<void> {
   const isRoot = access.authorizeNeed(call.caller, "root") === null;
   const raiseCall = { ...inDefaultSpace(call), caller: isRoot ? call.caller : ownCaller };
   try {
-    await raiseLevel(raiseCall, level);
+    await raiseUntilKnown(raiseCall, level);
   } catch (error) {
     if (node.view(groupZero).level >= level) call.caller.raisedLevel = level; // only the response was lost
     // Compatibility (0.2.0): a leader rejects the route or the level. Name the members that need the upgrade instead.
@@ -65,6 +65,24 @@ export async function agreeOnLevel(call: Call, level: number): Promise<void> {
   call.caller.raisedLevel = level;
   auditChange(access.audit, call.caller, { event: "level", level });
   await awaitApplied(raiseCall);
+}
+
+/**
+ * A second entry with the same level changes nothing, so the next leader can settle an unknown outcome. Elections are
+ * common at this point, because the level rises just after a rolling restart.
+ */
+async function raiseUntilKnown(call: Call, level: number): Promise<void> {
+  try {
+    await raiseLevel(call, level);
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.code !== "OUTCOME_UNKNOWN") throw error;
+    try {
+      await awaitApplied(call);
+      if (call.context.node.view(groupZero).level < level) await raiseUntilKnown(call, level);
+    } catch (next) {
+      throw next instanceof ProaError ? error : next; // a later refusal says nothing about the first attempt
+    }
+  }
 }
 
 const raiseLevel = operation<number, unknown>({
