@@ -98,7 +98,7 @@ export async function saveToFile(
     await output.append(encoder.finish());
     await output.end();
     if (!(target instanceof AtomicFile)) return outcome;
-    rejectForeignBackup(file, outcome.saved[0].snapshot.facts);
+    rejectForeignBackup(file, outcome.saved[0].snapshot.facts, source.recipients().length > 0);
     for (const kept of keepIfMoreComplete(file, outcome)) outcome.previous.push(kept);
     target.commit();
     return outcome;
@@ -133,7 +133,8 @@ export async function saveToDirectory(
   };
   const saveAll = async (): Promise<SavedBackup> => {
     const backup = await saveSpaces(source, save, note, null);
-    for (const { space, snapshot } of backup.saved) rejectForeignBackup(fileOf(space), snapshot.facts);
+    for (const { space, snapshot } of backup.saved)
+      rejectForeignBackup(fileOf(space), snapshot.facts, source.recipients().length > 0);
     return backup;
   };
   const outcome = await saveAll().catch((error: unknown) => {

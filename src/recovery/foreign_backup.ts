@@ -2,6 +2,7 @@
 import { statSync } from "node:fs";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { orNull } from "../lib/system_errors.ts";
+import { binaryFormatOf } from "../lib/text_encoding.ts";
 import { recordedLineage } from "../service/cluster/lineage.ts";
 import {
   BackupFile,
@@ -20,12 +21,18 @@ type Origin = Pick<SavedSnapshot["facts"], "clusterId" | "lineage">;
 /**
  * Throws DATA_FOREIGN if `path` is a readable backup of another cluster than `saved`. The lineage decides, because an empty
  * store derives the id of its predecessor, and a restore or a recovery gets a new id.
+ *
+ * An encrypted file does not show its cluster, so only an encrypted backup replaces it. An empty store has lost its
+ * `backup_recipients` too.
  */
-export function rejectForeignBackup(path: string, saved: Origin): void {
+export function rejectForeignBackup(path: string, saved: Origin, isEncrypted: boolean): void {
   const file = orNull(() => (statSync(path).isFile() ? openRandomAccessFile(path) : null));
   if (file === null) return;
   try {
-    const { clusterId, lineage = saved.lineage && storedLineage(file) } = factsOf(file);
+    const head = file.read({ position: 0, length: Math.min(file.size, headBytesMax) });
+    if (!isEncrypted && binaryFormatOf(head) === "age")
+      throw replaceError(path, "it is encrypted, but the new backup is not");
+    const { clusterId, lineage = saved.lineage && storedLineage(file) } = metadataIn(head);
     const isOwn =
       lineage === undefined || saved.lineage === undefined ? clusterId === saved.clusterId : lineage === saved.lineage;
     if (isOwn) return;
@@ -35,13 +42,13 @@ export function rejectForeignBackup(path: string, saved: Origin): void {
   } finally {
     file.close();
   }
-  throw new ProaError("DATA_FOREIGN", `Cannot replace ${path}: it is a backup of another cluster`, {
-    hint: "remove or rename the file; if the store has lost its data, see proa help backup restore",
-  });
+  throw replaceError(path, "it is a backup of another cluster");
 }
 
-function factsOf(file: RandomAccessFile): SavedSnapshot["facts"] {
-  return metadataIn(file.read({ position: 0, length: Math.min(file.size, headBytesMax) }));
+function replaceError(path: string, problem: string): ProaError {
+  return new ProaError("DATA_FOREIGN", `Cannot replace ${path}: ${problem}`, {
+    hint: "remove or rename the file; if the store has lost its data, see proa help backup restore",
+  });
 }
 
 /** For a file whose header lacks the lineage. Only the data of `default` has it. A cluster without the record reports its id. */

@@ -55,6 +55,24 @@ test(
 );
 
 test(
+  "only an encrypted backup replaces an encrypted backup",
+  withEmbeddedHosts(async (a) => {
+    const encrypted = "--recipient age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
+    await a.embed(staticFlags(a));
+    for (const [target, file] of [
+      ["file", "file"],
+      ["all --all", "all/default.snapshot"],
+    ]) {
+      const save = `proa backup save ${target} -e ${a.service}`;
+      await a.ok(`${save} && ${save} ${encrypted} && ${save} ${encrypted}`);
+      const before = readFileSync(join(a.home, file));
+      await a.fails(save, 9, "it is encrypted, but the new backup is not");
+      expect(readFileSync(join(a.home, file))).toEqual(before);
+    }
+  }),
+);
+
+test(
   "a restore does not choose between the backups of two lineages",
   withEmbeddedHosts(async (a) => {
     mkdirSync(join(a.home, "backups"));
