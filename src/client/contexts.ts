@@ -72,8 +72,13 @@ export function needsConnectionVariable({ endpoints }: ConnectionSettings, { env
   return text !== undefined && (text.trim() !== "" || (endpoints === undefined && contextInVariable(env) === null));
 }
 
+/** The value of a variable without its surrounding whitespace; undefined if that leaves nothing. */
+export function variableIn(env: Variables, name: string): string | undefined {
+  return env[name]?.trim() || undefined;
+}
+
 function contextInVariable(env: Variables): string | null {
-  return env["PROA_CONTEXT"]?.trim() || null;
+  return variableIn(env, "PROA_CONTEXT") ?? null;
 }
 
 /** Reads no file. */
@@ -130,7 +135,7 @@ export function givenCredentials(user: string | undefined, env: Variables): Conn
   return {
     user: name,
     password: password.length > 0 ? password.join(":") : env["PROA_PASSWORD"],
-    token: env["PROA_TOKEN"]?.trim() || undefined,
+    token: variableIn(env, "PROA_TOKEN"),
   };
 }
 

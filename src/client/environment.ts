@@ -1,7 +1,7 @@
 /** Connection options from the variables and contexts that the CLI uses. */
 import { ambiguityOf, durationMs } from "../lib/duration.ts";
 import type { ConnectOptions } from "./calls.ts";
-import { givenCredentials, withContext, type Variables } from "./contexts.ts";
+import { givenCredentials, variableIn, withContext, type Variables } from "./contexts.ts";
 import { splitEndpoints } from "../api/endpoints.ts";
 import { invalidCall } from "./outcomes.ts";
 import { withParentTarget } from "./parent_command.ts";
@@ -24,7 +24,7 @@ export function optionsFromEnvironment(
   { context, ...options }: Omit<EnvironmentOptions, "env">,
   env: Variables,
 ): ConnectOptions {
-  const variable = (name: string): string | undefined => env[`PROA_${name}`]?.trim() || undefined;
+  const variable = (name: string): string | undefined => variableIn(env, `PROA_${name}`);
   const listed = variable("ENDPOINTS");
   const timeout = variable("TIMEOUT");
   const target = withParentTarget(

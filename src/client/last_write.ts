@@ -60,7 +60,7 @@ export async function deployedRevisions(
 }
 
 /** The items whose last write satisfies `isWanted`. Rejects with UPGRADE_NEEDED below the feature level. */
-export async function withLastWrite<Item extends { readonly key: Uint8Array }>(
+async function withLastWrite<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
   options: LastWriteOptions,

@@ -8,7 +8,7 @@ import { crc32 } from "../lib/checksum.ts";
 import { ProaError } from "../lib/errors.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
 import { quoteLine, unsetCommand } from "../lib/shell_quote.ts";
-import { readContexts, type Variables } from "./contexts.ts";
+import { readContexts, variableIn, type Variables } from "./contexts.ts";
 
 /** The variable that holds a {@link Parent} as JSON. */
 export const parentVariable = "PROA_PARENT";
@@ -42,7 +42,7 @@ type SelectingVariable = (typeof selectingVariables)[number];
 
 /** The checksums of the variables that select a connection. The values themselves may be secret. */
 export function checksumsOf(env: Variables): Parent["checksums"] {
-  return Object.fromEntries(selectingVariables.map((name) => [name, crc32(Buffer.from(env[name]?.trim() ?? ""))]));
+  return Object.fromEntries(selectingVariables.map((name) => [name, crc32(Buffer.from(variableIn(env, name) ?? ""))]));
 }
 
 /**
@@ -53,7 +53,7 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
   const parent = parentIn(env);
   if (parent === null) return own;
   const checksums = checksumsOf(env);
-  const valueOf = (name: SelectingVariable): string | undefined => env[name]?.trim() || undefined;
+  const valueOf = (name: SelectingVariable): string | undefined => variableIn(env, name);
   const setByJob = (name: SelectingVariable) =>
     checksums[name] === parent.checksums[name] ? undefined : valueOf(name);
   const { flags } = parent;
@@ -85,7 +85,8 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
     return own;
   }
 
-  const saved = parent.context === null ? undefined : readContexts(env).contexts.get(parent.context);
+  const all = parent.context === null ? null : readContexts(env);
+  const saved = all?.contexts.get(parent.context ?? "");
   const isOfParentCluster = (endpoint: string): boolean =>
     isOfParent(endpoint) || listsEndpoint(saved?.endpoints ?? [], endpoint);
   // A flag of the parent has overridden these variables. The job may rely on them, or may have set them to the same value.
@@ -100,7 +101,7 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
   const hasChanged =
     parent.context !== null &&
     (saved !== undefined || own.endpoints === undefined) && // a job may have contexts of its own
-    (flags.context ?? valueOf("PROA_CONTEXT") ?? readContexts(env).current) !== parent.context;
+    (flags.context ?? valueOf("PROA_CONTEXT") ?? all?.current) !== parent.context;
   return withSpace({
     ...own,
     context: hasChanged ? parent.context : flags.context,

@@ -3,7 +3,7 @@ import { listsEndpoint, splitEndpoints } from "../api/endpoints.ts";
 import { ProaError } from "../lib/errors.ts";
 import { unsetCommand } from "../lib/shell_quote.ts";
 import { parseConnection } from "./connection_file.ts";
-import { connectionVariable, contextNamed, type Contexts, readContexts } from "./contexts.ts";
+import { connectionVariable, contextNamed, type Contexts, readContexts, variableIn } from "./contexts.ts";
 import type { SavedContext, Variables } from "./contexts.ts";
 import { parentIn, parentVariable, type Target } from "./parent_command.ts";
 
@@ -18,9 +18,9 @@ export function rejectEmptyVariables(target: Target, env: Variables): void {
       hint: `set it to the name of a ${subject}; to connect without it, run: ${unsetCommand(name)}`,
     });
   const { context, endpoints, clusterId, space } = target;
-  if (isEmpty("PROA_CONTEXT") && (context ?? clusterId ?? valueOf(connectionVariable, env)) === undefined) {
+  if (isEmpty("PROA_CONTEXT") && (context ?? clusterId ?? variableIn(env, connectionVariable)) === undefined) {
     // Beside endpoints, the current context may still select the space and the user.
-    const hasEndpoints = (endpoints ?? valueOf("PROA_ENDPOINTS", env)) !== undefined;
+    const hasEndpoints = (endpoints ?? variableIn(env, "PROA_ENDPOINTS")) !== undefined;
     if (!hasEndpoints || readContexts(env).current !== null) throw refusal("PROA_CONTEXT", "context");
   }
   if (!isEmpty("PROA_SPACE") || space !== undefined) return;
@@ -31,7 +31,7 @@ export function rejectEmptyVariables(target: Target, env: Variables): void {
 /** Throws USAGE if a variable contradicts the context that `target` names, and no other field of `target` decides. */
 export function rejectContradictedContext({ context, endpoints, clusterId, space }: Target, env: Variables): void {
   // Variables beside PROA_CONTEXT are meant for that context, as in `proa shell`.
-  if (context === undefined || context === valueOf("PROA_CONTEXT", env)) return;
+  if (context === undefined || context === variableIn(env, "PROA_CONTEXT")) return;
   const saved = readContexts(env).contexts.get(context);
   if (saved === undefined) return; // `proa wait` waits for such a context
   const variable = contradictionOf(saved, {
@@ -51,8 +51,8 @@ export function overrideOfCurrent(all: Contexts, env: Variables): string | null 
   const saved = all.current === null ? null : contextNamed(all, all.current);
   const parent = parentIn(env);
   if (parent !== null && parent.context !== all.current) return parentVariable;
-  if ((valueOf("PROA_CONTEXT", env) ?? all.current) !== all.current) return "PROA_CONTEXT";
-  const text = valueOf(connectionVariable, env);
+  if ((variableIn(env, "PROA_CONTEXT") ?? all.current) !== all.current) return "PROA_CONTEXT";
+  const text = variableIn(env, connectionVariable);
   if (text !== undefined) {
     const { endpoints, space = "default" } = parseConnection(text, `use ${connectionVariable}`);
     if (saved === null || !listsAll(saved, endpoints) || space !== (saved.space ?? "default"))
@@ -63,15 +63,13 @@ export function overrideOfCurrent(all: Contexts, env: Variables): string | null 
 
 /** A context without a space leaves that choice to PROA_SPACE. */
 function contradictionOf(saved: SavedContext, env: Variables): "PROA_ENDPOINTS" | "PROA_SPACE" | null {
-  const listed = valueOf("PROA_ENDPOINTS", env);
+  const listed = variableIn(env, "PROA_ENDPOINTS");
   if (listed !== undefined && !listsAll(saved, splitEndpoints(listed))) return "PROA_ENDPOINTS";
-  return saved.space === undefined || saved.space === (valueOf("PROA_SPACE", env) ?? saved.space) ? null : "PROA_SPACE";
+  return saved.space === undefined || saved.space === (variableIn(env, "PROA_SPACE") ?? saved.space)
+    ? null
+    : "PROA_SPACE";
 }
 
 function listsAll(saved: SavedContext, endpoints: readonly string[]): boolean {
   return endpoints.every((endpoint) => listsEndpoint(saved.endpoints, endpoint));
-}
-
-function valueOf(name: string, env: Variables): string | undefined {
-  return env[name]?.trim() || undefined;
 }

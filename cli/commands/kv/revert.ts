@@ -38,8 +38,7 @@ import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { SentWrites } from "../../../src/client/sent_writes.ts";
 import { ProaError, type SuggestedCommand, nullIfFailed, proa } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
-import { requireAnnotations, withLastWrite } from "../../../src/client/last_write.ts";
-import type { LastWrite } from "../../../src/wire/mod.ts";
+import { deployedRevisions, requireAnnotations } from "../../../src/client/last_write.ts";
 
 /** The options that both commands have, and those that only a revert has. */
 type SpanRequest = Omit<WithPrefix<RequestOf<"kv diff">>, "keysOnly" | "exitCode"> &
@@ -330,14 +329,14 @@ async function isPrefixOnly(client: Client, key: Uint8Array, revisions: readonly
 async function previousRevision(client: Client, key: Uint8Array, until: number, request: SpanRequest): Promise<number> {
   const [latest, earlier] = (await client.history(key, { below: until + 1, limit: 2 })).versions;
   if (latest?.item && earlier?.item && Buffer.compare(latest.item.value, earlier.item.value) === 0) {
-    const isDeployment = ({ annotation }: LastWrite): boolean => annotation?.isDeployment === true;
-    const deployed = await withLastWrite(client, [{ key }], { revision: latest.revision }, isDeployment).catch(
+    const { revision } = latest;
+    const deployed = await deployedRevisions(client, { revision, keys: [{ key, modRevision: revision }] }, {}).catch(
       (error: unknown) => {
-        if (error instanceof ProaError && error.code === "UPGRADE_NEEDED") return []; // nothing is adopted below that level
+        if (error instanceof ProaError && error.code === "UPGRADE_NEEDED") return null; // nothing is adopted below that level
         throw error;
       },
     );
-    if (deployed.length > 0) return earlier.revision - 1;
+    if (deployed?.has(revision) === true) return earlier.revision - 1;
   }
   if (latest !== undefined) return latest.revision - 1;
   if (request.ignoreMissing === true) return until;
