@@ -69,6 +69,21 @@ test("a semaphore finds an exclusive entry after hundreds of holders, also if th
     }
   }));
 
+test("a semaphore does not hold the lock with a key that was deleted just after its turn was reported", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, world, newSession }) => {
+    const { library, machine } = newSession({});
+    for (const name of ["a", "b"]) await client.put(`/proa/lock/l/${name}`, "");
+    const locking = library.lock("l", { holders: 2, ttlMs });
+    await world.sleep(500);
+    const { key } = (await client.locks({ name: "l" }))[0].waiters.at(-1);
+    const resume = machine.pause();
+    await client.delete("/proa/lock/l/a");
+    await client.txn({ then: [{ delete: key }, { delete: "/proa/lock/l/b" }] });
+    resume();
+    await using lock = await locking;
+    expect(lock.key).not.toBe(key);
+  }));
+
 test("one revision that frees several places wakes as many waiters, and no more", () =>
   inVirtualTime(async (scene) => {
     const locks = await crowd(scene, "s", 40, 10);

@@ -162,17 +162,20 @@ export class QueueEntry {
     return turn === "waiting" ? "taken" : turn;
   }
 
-  /** At the turn of a semaphore's entry: if an older entry has another number of holders, waits for its deletion. */
+  /**
+   * At the turn of a semaphore's entry: if an older entry has another number of holders, waits for its deletion. The last
+   * read includes this entry, which may have been deleted before the entry that blocked it.
+   */
   private async awaitAgreement(signal: AbortSignal): Promise<Turn> {
     const { prefix, holders } = this.request;
     const limit = Math.min(holders, createdLimitMax);
     for (let after = 0; ;) {
-      const request = { prefix, limit, after, before: this.token };
+      const request = { prefix, limit, after, before: this.token + 1 };
       const { items, matches, revision } = await readQueueHead(this.sessions.client, request, this.readOptions(signal));
       if (after === 0) this.requireAgreement(items);
-      const blocker = items.find((item) => !this.agreesWith(item));
+      const blocker = items.find((item) => item.createRevision < this.token && !this.agreesWith(item));
       if (blocker !== undefined) return this.watchDeletion({ key: blocker.key }, revision, signal);
-      if (items.length === matches) return "held";
+      if (items.length === matches) return items.some((item) => this.isOwn(item)) ? "held" : "lost";
       after = lastOf(items).createRevision;
     }
   }
