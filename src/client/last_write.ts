@@ -1,7 +1,7 @@
 /** Reads who has last written a key, and whether that write was part of a deployment. */
 import { ProaError } from "../lib/errors.ts";
 import { compareBytes } from "../lib/key_order.ts";
-import { displayKey } from "../lib/key_text.ts";
+import { displayKey, lacksSeparator } from "../lib/key_text.ts";
 import { keyBytesMax, type LastWrite, readLastWriteResponse, writeLastWriteQuery } from "../wire/mod.ts";
 import { withUpgradeError } from "./annotations.ts";
 import type { CallOptions, OperationRunner, ReadOptions } from "./calls.ts";
@@ -16,6 +16,7 @@ export interface StoredKeys {
   readonly keys: readonly { readonly key: Uint8Array; readonly modRevision: number }[];
 }
 
+const utf8 = new TextDecoder();
 const concurrentQueriesMax = 1024;
 /** The usual size of a response. Bytes. */
 const responseBytes = 256;
@@ -24,8 +25,8 @@ const undoneWritesMax = 64;
 
 /**
  * The items whose keys were last written outside of a deployment, and differ from what the last deployment left. A deployment
- * that has written one of `stored` after a delete has left the deleted key missing, because it would otherwise have added the
- * key. Rejects with UPGRADE_NEEDED below the feature level.
+ * that covered a deleted key has left that key missing, because it would otherwise have added the key. Rejects with
+ * UPGRADE_NEEDED below the feature level.
  */
 export async function withHotfix<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
@@ -42,8 +43,25 @@ export async function withHotfix<Item extends { readonly key: Uint8Array }>(
   );
   const newer = stored.keys.filter(({ modRevision }) => modRevision > oldestDelete);
   const deployed = await deployedRevisions(store, { ...stored, keys: newer }, options);
-  const newest = [...deployed].reduce((max, revision) => Math.max(max, revision), 0);
-  return found.filter(({ write }) => !write.isDelete || write.modRevision > newest);
+  const covered = [...foldersByRevision(newer.filter(({ modRevision }) => deployed.has(modRevision)))];
+  const isAccepted = (key: string, { modRevision }: LastWrite): boolean =>
+    covered.some(([revision, folder]) => revision > modRevision && key.startsWith(folder));
+  return found.filter(({ item, write }) => !write.isDelete || !isAccepted(utf8.decode(item.key), write));
+}
+
+/**
+ * For each revision, the longest prefix of its keys that ends with a separator. The log does not record the prefix of a
+ * deployment, but the deployment covered at least this one.
+ */
+function foldersByRevision(keys: StoredKeys["keys"]): ReadonlyMap<number, string> {
+  const folders = new Map<number, string>();
+  for (const { key, modRevision } of keys) {
+    const name = utf8.decode(key);
+    let folder = folders.get(modRevision) ?? name;
+    while (!name.startsWith(folder) || lacksSeparator(folder)) folder = folder.slice(0, -1);
+    folders.set(modRevision, folder);
+  }
+  return folders;
 }
 
 /** Those revisions of the keys that are deployments. Rejects as {@link withLastWrite} does. */

@@ -86,6 +86,20 @@ test("a delete stops being a hotfix after a deployment without the key, also for
     expect((await client.apply("app/", { host: 4, cache: 3 })).hotfixes).toEqual([]);
   }));
 
+test("a delete remains a hotfix after the deployment of a narrower prefix", () =>
+  withSingleNode(async ({ client }) => {
+    for (const [at, folder] of ["db/", "db.", "DB_", "ü→"].entries()) {
+      const prefix = `app${at}/`;
+      const input = { flag: 1, [`${folder}host`]: 1 };
+      await client.apply(prefix, input);
+      await client.delete(`${prefix}flag`);
+      await client.apply(prefix + folder, { host: 2, port: 2 });
+      expect((await rejection(client.apply(prefix, input))).reason, folder).toBe("hotfix");
+      await client.apply(prefix, { [`${folder}host`]: 3, "other/a": 1 }); // these keys show the whole prefix
+      expect((await client.apply(prefix, input)).added, folder).toEqual(["flag"]);
+    }
+  }));
+
 test("a delete between a deployment and its undo remains a hotfix", () =>
   withSingleNode(async ({ client }) => {
     await client.apply("app/", { host: 1, cache: 1 });
