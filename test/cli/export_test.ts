@@ -28,6 +28,17 @@ async function contents(client: Client): Promise<readonly string[]> {
   return found;
 }
 
+test("a key with a lease that the format cannot hold fails the export, unless it is named by its lease", () =>
+  withNode(async (kv, client) => {
+    const env = () => kv(["export", "--prefix", "web/", "--format", "env"]);
+    await client.put("web/a", "1", { ttlMs: 600_000 });
+    const { id } = await client.lease.grant({ ttlMs: 600_000, id: 0xabcdef012 });
+    await client.put(`web/eu/${id.toString(16)}`, "10.0.0.1:80", { lease: id });
+    expect(await env()).toMatchObject({ status: 0, stdout: expect.stringContaining("a=1") });
+    await client.put("web/eu/c", "3", { ttlMs: 600_000 });
+    expect(await env()).toMatchObject({ status: 2, stdout: "", stderr: expect.stringContaining("eu/c") });
+  }));
+
 test("export and import round-trip arbitrary bytes at a single revision", () =>
   withNode(async (kv, client) => {
     await client.put("a", "text");

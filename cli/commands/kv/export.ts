@@ -70,8 +70,8 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const result = { exported: keys, ...counts, format, revision };
   if (path !== "-") context.output.confirmation(result, `exported ${keys} keys rev=${revision}`);
   if (locks > 0) context.output.note(`omitted ${locks} keys of locks`);
-  if (omitted > 0) context.output.note(`omitted ${omitted} keys with a lease; jsonl can hold them`);
-  else if (leased > 0) context.output.note(`${leased} keys have a lease, so an import skips them`);
+  if (omitted > 0) context.output.note(`omitted ${omitted} keys that are named by their lease; jsonl can hold them`);
+  if (leased > omitted) context.output.note(`${leased - omitted} keys have a lease, so an import skips them`);
   if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");
 }
 
@@ -92,7 +92,7 @@ interface Scan {
 
 interface Written {
   readonly keys: number;
-  /** The keys with a lease, if the format cannot hold them. */
+  /** The keys that are named by their lease, if the format cannot hold them. */
   readonly omitted: number;
 }
 
@@ -111,28 +111,31 @@ async function writeDocument(
   { runtime }: Context,
 ): Promise<Written> {
   const all: ExportItem[] = [];
+  const required: ExportItem[] = [];
   using spool = format === "dir" ? new (await import("./value_spool.ts")).ValueSpool(runtime, dirname(path)) : null;
   const bytesMax = format === "dir" ? Infinity : documentBytesMax;
-  const bytes = { marked: 0, unmarked: 0 };
+  const bytes = { optional: 0, required: 0 };
   let count = 0;
   for await (const { key, value, lease } of items) {
-    const isMarked = lease !== 0;
-    const item = { key, name: new Uint8Array(key.subarray(prefix.length)), value, isMarked };
+    const isOptional = isProtected("import", { key, lease });
+    const item = { key, name: new Uint8Array(key.subarray(prefix.length)), value, isMarked: lease !== 0 };
     count++;
-    if ((bytes[isMarked ? "marked" : "unmarked"] += value.length) <= bytesMax) all.push(spool?.keep(item) ?? item);
-    else if (!isMarked) throw documentTooLarge();
+    if ((bytes[isOptional ? "optional" : "required"] += value.length) <= bytesMax) {
+      const kept = spool?.keep(item) ?? item;
+      all.push(kept);
+      if (!isOptional) required.push(kept);
+    } else if (!isOptional) throw documentTooLarge();
   }
   const writeOnly = async (selected: readonly ExportItem[]): Promise<Written> => {
     if (format === "dir") exportDirectory(selected, path);
     else write(await exportText(selected, format));
     return { keys: selected.length, omitted: count - selected.length };
   };
-  // An import skips the marked keys anyway, so they must not prevent the export of the other keys.
-  const unmarked = all.filter(({ isMarked }) => isMarked !== true);
-  if (unmarked.length === count || bytes.marked + bytes.unmarked > bytesMax) return await writeOnly(unmarked);
+  // A key that is named by its lease may be the candidate of an election, which must not prevent the export.
+  if (required.length === count || bytes.optional + bytes.required > bytesMax) return await writeOnly(required);
   return await writeOnly(all).catch((error: unknown) => {
     if (error instanceof ProaError && (error.code === "USAGE" || error.code === "TOO_LARGE"))
-      return writeOnly(unmarked);
+      return writeOnly(required);
     throw error;
   });
 }
