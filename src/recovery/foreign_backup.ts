@@ -31,7 +31,7 @@ export function rejectForeignBackup(path: string, saved: Origin, isEncrypted: bo
   try {
     const head = file.read({ position: 0, length: Math.min(file.size, headBytesMax) });
     if (!isEncrypted && binaryFormatOf(head) === "age")
-      throw replaceError(path, "it is encrypted, but the new backup is not");
+      throw replaceError(path, "it is encrypted, but the new backup is not", "add --recipient, or rename the file");
     const { clusterId, lineage = saved.lineage && storedLineage(file) } = metadataIn(head);
     const isOwn =
       lineage === undefined || saved.lineage === undefined ? clusterId === saved.clusterId : lineage === saved.lineage;
@@ -42,12 +42,12 @@ export function rejectForeignBackup(path: string, saved: Origin, isEncrypted: bo
   } finally {
     file.close();
   }
-  throw replaceError(path, "it is a backup of another cluster");
+  throw replaceError(path, "it is a backup of another cluster", "remove or rename the file");
 }
 
-function replaceError(path: string, problem: string): ProaError {
+function replaceError(path: string, problem: string, remedy: string): ProaError {
   return new ProaError("DATA_FOREIGN", `Cannot replace ${path}: ${problem}`, {
-    hint: "remove or rename the file; if the store has lost its data, see proa help backup restore",
+    hint: `${remedy}; if the store has lost its data, see proa help backup restore`,
   });
 }
 

@@ -9,6 +9,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { combinations } from "../storage/combinations.ts";
 import { sourceOf } from "./saved_spaces.ts";
 
+const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
 const note = (): void => undefined;
 const toFile = (directory: string, source) =>
   saveToFile(join(directory, "backup"), source, { space: null, stream: null, note });
@@ -57,7 +58,6 @@ test("an encrypted backup to a directory names the unencrypted file of a removed
     await toFile(directory, sourceOf({}));
     renameSync(join(directory, "backup"), join(directory, "whole.snapshot"));
     const notes: string[] = [];
-    const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
     const source = { ...sourceOf({ a: "saved" }), recipients: () => [recipient] };
     await saveToDirectory(directory, source, (text) => notes.push(text));
     expect(notes).toEqual([expect.stringMatching(/removed\.snapshot is left .* not encrypted$/)]);
@@ -76,7 +76,8 @@ test("a partial backup keeps each encrypted file that it replaces", () =>
     const [texts, kept] = [[1, 2].map((run) => `age-encryption.org/v1\n${run}`), []];
     for (const text of texts) {
       writeFileSync(join(directory, "backup"), text);
-      kept.push(...(await toFile(directory, sourceOf({ a: "NO_LEADER" }))).previous);
+      const source = { ...sourceOf({ a: "NO_LEADER" }), recipients: () => [recipient] };
+      kept.push(...(await toFile(directory, source)).previous);
     }
     expect(kept.map((path) => readFileSync(path, "utf8"))).toEqual(texts);
   }));
