@@ -2,8 +2,8 @@
  * Loads the keys under `config/` as one object, and reloads it after every change. An invalid change is reported, and the
  * program keeps its last valid configuration.
  *
- *     proa kv put config/greeting hello
  *     echo '{greeting: hi, workers: 4}' | proa kv apply - --from yaml --prefix config/
+ *     proa kv put config/greeting hello
  */
 import { connectFromEnv } from "proa";
 import { z } from "zod";
