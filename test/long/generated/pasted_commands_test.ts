@@ -78,7 +78,7 @@ shellTest("the printed commands for a key of any bytes act on that key, in its s
     await proa(["space", "create", "team", "-e", endpoint], { env });
     await using client = connect({ endpoints: [endpoint], space: "team", timeoutMs: 30_000 });
     const check = async (stem: Buffer): Promise<void> => {
-      const text = stem.includes(0) || stem.includes("\ufffd") ? null : utf8Text(stem);
+      const text = ["\0", "\r", "\ufffd"].some((part) => stem.includes(part)) ? null : utf8Text(stem);
       const [typed, encoding] = text === null ? [percentEncode(stem), "percent"] : [text, "text"];
       const kv = async (verb: string, ...args: string[]): Promise<string> => {
         const { stdout, stderr } = await proa(["kv", verb, "-e", endpoint, "--key-encoding", encoding, ...args], {
@@ -105,6 +105,7 @@ shellTest("the printed commands for a key of any bytes act on that key, in its s
       await paste(await kv("put", "--ttl=1h", "--", `${typed}/b`, "@missing"), "x");
       expect([await stored(), (await client.get(all[1]))?.lease > 0]).toEqual(["axc", true]);
     };
+    await check(Buffer.from("\r"));
     await checkGenerated({ cases: keys, runs: 8, check });
   }),
 );
