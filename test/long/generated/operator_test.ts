@@ -47,6 +47,13 @@ const examples = {
     "on a damage missing raft.db-wal",
     "on a follow_hints; printed 'missing: the log was committed.*and the spaces team'",
   ],
+  "a sole voter that runs without a segment is rescued": [
+    "on a create plain 1 root",
+    "on a write default 100000",
+    "on a snapshot",
+    "on a damage missing 'segments/0-*'",
+    "on a follow_hints; printed 'If every copy is corrupt'",
+  ],
   "a member whose log has lost the other voters does not lead, a removal is named, and the hints recover a lost quorum":
     [
       "on a create plain 1 ada",

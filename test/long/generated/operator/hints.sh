@@ -54,7 +54,7 @@ has_settled() {
   finding=$(grep ' → ' <<<"$output" | grep -vE "$accepted_findings" | head -n 1)
   [[ $status == 0 || $output == *' → '* ]] || fail "the doctor fails without a finding: $output"
   for each in "${members[@]}"; do is_running "$each" || return 0; done
-  [[ $finding != *'overwrite or delete the affected keys'* || ${#members[@]} != 1 ]] || return 0
+  [[ $finding != *'If every copy is corrupt'* || ${#members[@]} != 1 ]] || return 0
   if [[ $finding == *NOSPACE* && -z $(echo /srv/*/disk/filler*) || $finding =~ →\ (proa\ (cluster\ status|node\ start)|nc) ]]; then
     attempts=$((attempts + 9 - attempts % 10)) # a run of the doctor takes as long as ten other attempts
     sleep 1
