@@ -46,6 +46,12 @@ export const featureLevels = {
 /** The level of this build. */
 export const supportedLevel = Math.max(...Object.values(featureLevels));
 
+/**
+ * The level of the previous release. A cluster below it rises to it before it accepts any other command, so only the code
+ * that applies stored entries and reads stored images needs to know the lower levels.
+ */
+export const floorLevel: number = featureLevels.annotations;
+
 /** What levels 1, 2 and so on add, for operators. */
 const descriptions = [
   "users and roles",
