@@ -54,16 +54,18 @@ export function checkCode(source: Source): readonly Violation[] {
 /** These files describe feature levels and runtimes in general. */
 const describesVersions =
   /^src\/(sim\/|runtime\/|lib\/released_texts|.*\/level\.ts|store\/(state_machine|groups\/config)\.ts)/;
+const tagAdvice = 'name the release: "Format (0.x.0):" for stored data, or "Compatibility (0.7.0):"';
 
-/** A comment about earlier releases must name the newest release that it applies to. */
+/**
+ * A comment about an earlier release carries a tag. `Format (0.x.0):` marks a reader of stored data, which stays.
+ * `Compatibility (0.x.0):` marks code for programs of that release, which goes when their support ends.
+ */
 function untaggedNotes({ path, text }: Source): readonly Violation[] {
   if (describesVersions.test(path)) return [];
   return [...text.matchAll(/\/\*\*[^]*?\*\/|(?:(?<=^|\s)\/\/ .*\n *)+/g)]
     .filter(([comment]) => /\b(older|released) (build|node|leader|client|release)s?\b/i.test(comment))
-    .filter(([comment]) => !/Compatibility \(\d+\.\d+\.\d+\)/.test(comment))
-    .map(
-      ({ index }) => `${path}:${text.slice(0, index).split("\n").length}: name the release: "Compatibility (0.2.0):"`,
-    );
+    .filter(([comment]) => !/(Format|Compatibility) \(\d+\.\d+\.\d+\)/.test(comment))
+    .map(({ index }) => `${path}:${text.slice(0, index).split("\n").length}: ${tagAdvice}`);
 }
 
 /** Tests start children through one helper, and do not copy their own environment. */
