@@ -3,8 +3,6 @@ import { type Context, timeoutMsDefault } from "../context.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { HttpClient, type HttpClientOptions } from "../../src/client/http/client.ts";
 import { type ChoiceListener, ClusterChoice } from "../../src/client/cluster_choice.ts";
-import { raisedLevelText } from "../../src/wire/mod.ts";
-import { warn } from "../output/output.ts";
 import type { ClusterAccess } from "../../src/recovery/cluster_source.ts";
 
 /**
@@ -16,8 +14,7 @@ export function clientOf(
   {
     endpoints = endpointsOf(context),
     deadline = context.globals.timeoutMs === null ? performance.now() + timeoutMsDefault : context.deadline,
-    onLevelRaised = (level) => warn(raisedLevelText(level)),
-  }: Partial<Pick<HttpClientOptions, "endpoints" | "deadline" | "onLevelRaised">> = {},
+  }: Partial<Pick<HttpClientOptions, "endpoints" | "deadline">> = {},
 ): HttpClient {
   return new HttpClient({
     ...context.authentication,
@@ -25,7 +22,6 @@ export function clientOf(
     deadline,
     space: context.globals.space,
     ...(endpoints.join() === endpointsOf(context).join() && { clusters: clusterChoiceOf(context) }),
-    onLevelRaised,
     trace: (line) => context.output.trace(line),
   });
 }

@@ -14,7 +14,7 @@ import { throwIfAborted, unlessAborted } from "../lib/sleep.ts";
 import { outcomeError } from "./outcomes.ts";
 import { servicePortOffset } from "../api/server_list.ts";
 import { type Platform, randomHex, systemPlatform } from "../runtime/platform.ts";
-import { raisedLevelText, supportedLevel } from "../wire/mod.ts";
+import { supportedLevel } from "../wire/mod.ts";
 import { mapSettings, readSetting, settingsJson } from "../lib/cluster_settings.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
 import { isMisreadName } from "../lib/released_texts.ts";
@@ -418,15 +418,6 @@ function callKindOf(route: RouteName): CallKind {
   const [method, path = ""] = route.split(" ");
   if (method === "GET") return isSpacePath(path) ? "read" : "clusterRead";
   return specialKinds[route] ?? (isSpacePath(path) ? "spaceWrite" : "clusterWrite");
-}
-
-/** Reports a rise of the feature level to `listener`, unless {@link Admin.raiseLevel} has asked for it. */
-export function levelListener(
-  listener = (level: number): void => console.warn(`proa: ${raisedLevelText(level)}`),
-): (level: number, path: string) => void {
-  return (level, path) => {
-    if (path !== "/v1/level") listener(level);
-  };
 }
 
 let backupDownload: Promise<typeof BackupDownload> | null = null;

@@ -31,11 +31,6 @@ export interface ConnectOptions {
    * changes only while a call, a watch or a renewal is in flight, and reports nothing after it is closed.
    */
   readonly onConnectionChange?: ((error: ProaError | null) => void) | undefined;
-  /**
-   * Called when a call of `admin` other than `raiseLevel` has raised the cluster's feature level, which cannot be undone.
-   * The call itself may still fail. Default: a warning on the console.
-   */
-  readonly onLevelRaised?: ((level: number) => void) | undefined;
 }
 
 /** Paths of PEM or DER files. Changed files are reloaded and apply to new connections. */

@@ -83,7 +83,7 @@ import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
 import { type Update, View } from "./views/view.ts";
-import { Admin, runOverHttp, levelListener } from "./admin.ts";
+import { Admin, runOverHttp } from "./admin.ts";
 import { ClusterChoice } from "./cluster_choice.ts";
 import { HttpClient, type HttpClientOptions } from "./http/client.ts";
 import { revisionAt } from "./http/kv_requests.ts";
@@ -159,7 +159,6 @@ export class Client {
     };
     this.httpOptions = {
       ...target,
-      onLevelRaised: levelListener(options.onLevelRaised),
       onServed: (http, endpoint) => this.router.learnFrom(http, endpoint),
     };
     this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });

@@ -20,7 +20,7 @@ const harmless = {
   ...{ large: true, allowEmpty: true, allowAnyPrefix: true, allowShrink: true, consistency: "stale" },
   ...{ keysOnly: true, times: true, values: true, initial: true, previous: true, progress: true, shared: true },
   ...{ id: 77, name: "x", value: "x", command: "x", atomic: true, asDeployment: true },
-  ...{ onConnectionChange: ignore, onLevelRaised: ignore, onRenewed: ignore, onWaiting: ignore },
+  ...{ onConnectionChange: ignore, onRenewed: ignore, onWaiting: ignore },
   ...{ onChange: ignore, onInvalid: ignore, onUndoFailed: ignore, recipients: ["x"], recipient: "x" },
 };
 const state = { revision: 2, at: "1h", modRevision: 2, prefix: true };

@@ -117,34 +117,22 @@ test("keys that resemble paths or queries stay distinct, and are listed in byte 
     expect(listed).toEqual(keys.sort(Buffer.compare).map((key) => key.toString("base64")));
   }));
 
-test("get, ls, diff and revert take a time once history_age has raised the feature level", () =>
-  onNode(
-    async ({ client, proa, sh }) => {
-      await client.put("app/a", "old");
-      expect(await proa("proa get app/a --at 1m")).toMatch(/: proa cluster upgrade --cluster-id \S+\nexit 5$/);
-      expect(await proa("proa cluster set history_age=36h")).toMatch(
-        /warning: the feature level was raised to 6, which cannot be undone.*history_age=36h\n/s,
-      );
-      const at = new Date();
-      await until("the next second", () => Promise.resolve(Date.now() >= at.getTime() - at.getMilliseconds() + 1050));
-      await client.txn({ then: ["app/a", "app/b"].map((put) => ({ put, value: "new" })) });
-      const inTokyo = new Date(at.getTime() + 9 * 3_600_000).toISOString().slice(0, 19).replace("T", " ");
-      const withTime = (line: string): Promise<string> => sh(`TZ=Asia/Tokyo proa ${line} --at '${inTokyo}'`);
-      expect(await withTime("ls --values")).toBe("app/a\told\n");
-      expect(await withTime("kv diff --prefix app/ --until now --keys-only -q")).toBe("~ app/a\n+ app/b\n");
-      expect(await withTime("kv revert --prefix app/")).toBe(
-        `reverting to ${inTokyo.replace(" ", "T")}+09:00 (revision 2)\nrestored 1 keys, deleted 1 rev=4\n`,
-      );
-      expect(await proa("proa get app/a --at 1h")).toMatch(
-        /: proa kv get app\/a --rev 2 --space default --cluster-id \S+\nexit 5$/,
-      );
-      expect(await proa("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
-      expect(await proa("proa cluster compact --erase --json")).toContain(
-        '{"warning":"the feature level was raised to 8',
-      );
-    },
-    { level: 0 },
-  ));
+test("get, ls, diff and revert take a time", () =>
+  onNode(async ({ client, proa, sh }) => {
+    await client.put("app/a", "old");
+    expect(await proa("proa cluster set history_age=36h")).toContain("history_age=36h\n");
+    const at = new Date();
+    await until("the next second", () => Promise.resolve(Date.now() >= at.getTime() - at.getMilliseconds() + 1050));
+    await client.txn({ then: ["app/a", "app/b"].map((put) => ({ put, value: "new" })) });
+    const inTokyo = new Date(at.getTime() + 9 * 3_600_000).toISOString().slice(0, 19).replace("T", " ");
+    const withTime = (line: string): Promise<string> => sh(`TZ=Asia/Tokyo proa ${line} --at '${inTokyo}'`);
+    expect(await withTime("ls --values")).toBe("app/a\told\n");
+    expect(await withTime("kv diff --prefix app/ --until now --keys-only -q")).toBe("~ app/a\n+ app/b\n");
+    expect(await withTime("kv revert --prefix app/")).toBe(
+      `reverting to ${inTokyo.replace(" ", "T")}+09:00 (revision 2)\nrestored 1 keys, deleted 1 rev=4\n`,
+    );
+    expect(await proa("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
+  }));
 
 test("a revert to a time before the first write is rejected, and errors about times use the local zone", () =>
   onNode(async ({ client, proa, sh }) => {

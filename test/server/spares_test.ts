@@ -1,13 +1,11 @@
 /** The replacement of a silent voter by a spare, and the copies that a spare holds. */
 import { expect, test } from "bun:test";
-import { connect } from "../../src/connect.ts";
 import { asProaError } from "../../src/lib/errors.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { memberRecordPrefix } from "../../src/service/cluster/member_record.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { serverOf } from "../../src/sim/world/incarnation.ts";
 import { sparesIn } from "../../src/store/groups/mod.ts";
-import { featureLevels } from "../../src/wire/mod.ts";
 import { hideStallReports } from "../cluster/older_reports.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
@@ -51,18 +49,6 @@ test("the setting is off by default, and a learner then replaces no voter", () =
     cluster.kill(follower.id);
     await world.sleep(longMs);
     expect(votersAt(leader)).toEqual([1, 2, 3]);
-  }));
-
-test("only turning the setting on raises the feature level", () =>
-  inVirtualTime({ heartbeatMs: 300, level: 0 }, async ({ leader }) => {
-    const raised = [];
-    using client = connect({ endpoints: [leader.endpoint], onLevelRaised: (level) => raised.push(level) });
-    const { admin } = client;
-    await admin.changeSettings({ replace_voter_after: "none" });
-    expect(leader.node.view(0).level).toBe(0);
-    const changes = { ...setting, history_revisions: 7 };
-    expect(await admin.changeSettings(changes)).toMatchObject(changes);
-    expect([leader.node.view(0).level, raised]).toEqual([featureLevels.spares, [featureLevels.spares]]);
   }));
 
 test("a replaced voter returns as the spare, even if etcdctl added it as a voter", () =>

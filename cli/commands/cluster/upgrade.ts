@@ -10,7 +10,7 @@ import { featuresBetween, supportedLevel } from "../../../src/wire/mod.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 
 export async function upgrade({ dryRun: plan, yes }: RequestOf<"cluster upgrade">, context: Context): Promise<void> {
-  const admin = new Admin(() => clientOf(context, { onLevelRaised: () => undefined })); // the result names the rise
+  const admin = new Admin(() => clientOf(context));
   const own = await admin.status();
   const { reports } = await survey(clientOf(context), endpointsOf(context));
   const before = Math.max(...[own, ...reports].map(({ level }) => level?.agreed ?? 0));

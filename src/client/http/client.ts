@@ -15,7 +15,6 @@ import type { Security } from "../security.ts";
 import { type ClusterChoice, type ClusterReport, clusterReportIn } from "../cluster_choice.ts";
 import type { RouteName, AnyRouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody } from "../../api/types.ts";
-import { levelRaisedHeader } from "../../api/http.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { jsonBody } from "./response_fields.ts";
 import { type Platform, systemPlatform, randomHex } from "../../runtime/platform.ts";
@@ -48,8 +47,6 @@ export interface HttpClientOptions {
   readonly clusterId?: string | undefined;
   /** Keeps requests away from endpoints of another cluster. */
   readonly clusters?: ClusterChoice;
-  /** Called if the request for `path` has raised the feature level, even if it has failed afterwards. */
-  readonly onLevelRaised?: (level: number, path: string) => void;
   /** Awaited after `endpoint` has served a request. */
   readonly onServed?: (client: HttpClient, endpoint: string) => Promise<void>;
 }
@@ -207,8 +204,6 @@ export class HttpClient {
     };
     const result = await exchange(endpoint, request, limits, this.options);
     if (result.kind === "answered") this.recordCluster(endpoint, result.response.headers);
-    const raised = result.kind === "answered" ? result.response.headers.get(levelRaisedHeader) : null;
-    if (raised !== null) this.options.onLevelRaised?.(Number(raised), original.path);
     if (result.kind === "answered" && result.response.status < 500)
       this.network.measure(this.platform.clock.now() - startedAt);
     const outcomeText = result.kind === "answered" ? String(result.response.status) : result.reason;

@@ -73,7 +73,7 @@ export class ManagedCluster extends WholeCluster {
       ...machine.platform,
       openWebSocket: (_endpoint, path, options) => machine.platform.openWebSocket(service, path, options),
     };
-    const client = new Client({ endpoints: [service], timeoutMs, space, ...credentials, onLevelRaised() {} }, platform);
+    const client = new Client({ endpoints: [service], timeoutMs, space, ...credentials }, platform);
     this.sockets.disposals.add(() => client.close());
     return client;
   }

@@ -93,7 +93,7 @@ export class Session {
     const options = { endpoints, space, timeoutMs, repeatUnknown, ...(credentials && { credentials }) };
     const { platform } = this.machine;
     return (this.client ??= new Client(
-      { ...options, onLevelRaised: () => undefined },
+      options,
       this.options.lacksQueueQueries === true ? withoutQueueQueries(platform) : platform,
     ));
   }
