@@ -8,7 +8,7 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import { caRecord, initializedRecord, joinTokenTtlMsDefault, tokenChange } from "../../service/join/join_records.ts";
 import { newJoinToken } from "../../service/join/tokens.ts";
 import { type ServicePlatform, systemServicePlatform } from "../../service/platform.ts";
-import { featureLevels, type RulesChange, writeLevel, writeRecordChanges, writeRules } from "../../wire/mod.ts";
+import { floorLevel, type RulesChange, writeLevel, writeRecordChanges, writeRules } from "../../wire/mod.ts";
 import { rootUserChanges } from "../root_reset.ts";
 
 /** Waits until the only member of a cluster has elected itself and applied its whole log. */
@@ -34,7 +34,7 @@ export async function initializeCluster(
     { kind: "enable", secret: platform.randomBytes(32) },
   ];
   const writer = new ByteWriter();
-  writeLevel(writer, featureLevels.records);
+  writeLevel(writer, floorLevel);
   writeRecordChanges(writer, [
     ...node.records.list("join/").map(({ name }) => ({ name, value: null })),
     { name: caRecord, value: JSON.stringify({ cert: authority.cert, key: authority.key }) },
