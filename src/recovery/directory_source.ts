@@ -14,7 +14,7 @@ import {
   lockUsedDirectory,
   segmentsDirectory,
 } from "../storage/mod.ts";
-import { defaultSpace, featureLevels, type Space } from "../wire/mod.ts";
+import { defaultSpace, type Space } from "../wire/mod.ts";
 import type { SnapshotSource, ReadReport, OnChunk } from "./backup.ts";
 import { recordedLineage } from "../service/cluster/lineage.ts";
 import { recipientsIn } from "../service/backup/schedule.ts";
@@ -56,11 +56,10 @@ export function directorySource(
         });
       }
       const report = reportOf(data, match.survivor);
-      const hasLevel = name !== defaultSpace && level >= featureLevels.segments;
       await encode(
         match.space,
         match.survivor,
-        { version, ...(hasLevel && { level }), ...(lineage !== null && { lineage }) },
+        { version, ...(name !== defaultSpace && { level }), ...(lineage !== null && { lineage }) },
         onChunk,
       );
       return report;

@@ -170,6 +170,7 @@ async function replaceData(job: RepairJob, repair: ReplicaRepair, { level, time 
     if (source.leader?.peers.some(({ id, state }) => id === identity.nodeId && state === "reverted") === true)
       await job.clientFor(source.space).call("POST /v1/leader/transfer", { body: {} }, "start a new term");
   }
+  // Format (0.3.0): a cluster that has not risen to the floor yet may still have directories without segments.
   const allowsSegments = (level?.agreed ?? 0) >= featureLevels.segments;
   const wallTime = Math.max(Date.now(), Date.parse(time ?? "") || 0);
   wrapFileErrors(`repair ${directory}`, () => repair.commit({ allowsSegments, wallTime }));

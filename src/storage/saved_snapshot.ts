@@ -34,7 +34,7 @@ export interface SavedSnapshotMetadata extends SnapshotId {
   readonly otherSpaces?: number;
   /** How many users the store holds. */
   readonly users?: number;
-  /** The feature level of the cluster, if it allows segments. Only for a space whose own data has a lower level. */
+  /** The feature level of the cluster. Only for spaces besides `default`, whose own data may have a lower level. */
   readonly level?: number;
   /** Set if the data belongs to a state machine of `proa/raft`. Its revision counts commands. */
   readonly isReplica?: true;

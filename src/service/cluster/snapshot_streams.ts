@@ -13,7 +13,6 @@ import { SavedSnapshotEncoder, type SavedSnapshotMetadata } from "../../storage/
 import { rejectionError } from "../errors.ts";
 import { groupZero, type ServedGroup, spaceOf } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
-import { featureLevels } from "../../wire/mod.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { sizeText } from "../../lib/size.ts";
@@ -137,7 +136,6 @@ function contentsOf({ node, group }: ServedGroup, { meta, revision, keys, image 
   const otherSpaces = group === groupZero ? node.spaces.list.length : 0;
   const users = node.rules(group).users.size;
   const { level } = node.view(groupZero);
-  const hasLevel = group !== groupZero && level >= featureLevels.segments;
   const { lineage } = lineageField(node);
   return {
     fileName: `${group === groupZero ? cluster : `${cluster}-${space}`}-${revision}.snapshot`,
@@ -151,7 +149,7 @@ function contentsOf({ node, group }: ServedGroup, { meta, revision, keys, image 
       space,
       otherSpaces,
       users,
-      ...(hasLevel && { level }),
+      ...(group !== groupZero && { level }),
       ...(lineage && { lineage }),
     },
     meta,
