@@ -2,12 +2,7 @@
 import type { Edit, Mutant } from "./mutant.ts";
 
 export const offlineMutants: readonly Mutant[] = [
-  inTools("a restore writes a checkpoint below level 7", "at level 6", {
-    file: "src/recovery/fencing.ts",
-    find: "main.store.level >= featureLevels.segments",
-    replace: "main.store.level >= featureLevels.time",
-  }),
-  inTools("a restored checkpoint keeps the old format of the log", "at level 7", {
+  inTools("a restored checkpoint keeps the old format of the log", "write a checkpoint", {
     file: "src/storage/restored_directory.ts",
     find: "storage.enableSegments();",
     replace: "void storage;",

@@ -5,7 +5,7 @@ import { type ImportedLease, type ImportedVersion, Store } from "../store/mod.ts
 import { CorruptError, ProaError, WrongFormatError } from "../lib/errors.ts";
 import { decodeMessage, KeyValue, StoredLease } from "../protocols/etcd/mod.ts";
 import { type RandomAccessFile, chunksOfFile, sectionOf } from "../storage/mod.ts";
-import { featureLevels, keyBytesMax, leaseTtlMsMax, leaseTtlMsMin } from "../wire/mod.ts";
+import { keyBytesMax, leaseTtlMsMax, leaseTtlMsMin } from "../wire/mod.ts";
 import { indexOnlyStorage } from "./backup_reader.ts";
 import { readEtcdPolicy } from "./etcd_policy.ts";
 
@@ -17,11 +17,6 @@ export interface EtcdSnapshot {
   readonly losses: readonly string[];
 }
 
-/**
- * With more bytes of large values, the store gets the level that keeps them on disk. Compatibility (0.3.0): a smaller store
- * is the same as in that release. The limit is a constant, because all nodes must restore the same state.
- */
-const valueBytesInMemoryMax = 32 * 1024 * 1024;
 const hashBytes = 32;
 /** A key of the bucket `key`: u64 revision, `_`, u64 position in the revision. A `t` follows for a delete. */
 const revisionBytes = 17;
@@ -48,7 +43,6 @@ export function readEtcdSnapshot(
     },
     storage,
   );
-  if (store.memory.evictable > valueBytesInMemoryMax) store.raiseLevel(featureLevels.segments);
   return { store, digest, losses };
 }
 

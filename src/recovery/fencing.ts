@@ -5,7 +5,7 @@
 import { assert } from "../lib/assert.ts";
 import { lineageChange, recoveryChange } from "../service/cluster/lineage.ts";
 import type { Store } from "../store/mod.ts";
-import { defaultRevisionBump, featureLevels, type Space } from "../wire/mod.ts";
+import { defaultRevisionBump, floorLevel, type Space } from "../wire/mod.ts";
 import type { Survivor } from "./survivor.ts";
 import { imageSlices } from "./backup_reader.ts";
 import type { OfflineSegments, RestoredGroup, RestoreOptions } from "../storage/mod.ts";
@@ -40,6 +40,7 @@ export function fencedGroups(
 ): Omit<RestoreOptions, "owner"> & { readonly notes: readonly string[] } {
   assert(/^[0-9a-f]{32}$/.test(clusterId), "the new cluster id is not hexadecimal, so it yields no lease ids");
   assert(main.replica === null || revisionBump === 0, "revisions were to be skipped in a replica");
+  assert(main.replica !== null || main.store.level >= floorLevel, "the new cluster's feature level is below the floor");
   // A space that is listed without a group would start empty.
   const listed = main.store.spaces.list.map(({ id }) => id).join();
   assert(listed === spaces.map(({ space }) => space.id).join(), "the new cluster lists other spaces than it has");
@@ -50,8 +51,7 @@ export function fencedGroups(
     assert(store.revision === revision + revisionBump, "a store did not skip its revisions");
     store.skipLeaseIds(leaseIdBumpMin + Number.parseInt(clusterId.slice(-9), 16));
   }
-  // Compatibility (0.3.0): that release must be able to open the directory of a cluster at a lower level (rule V5).
-  const isCheckpoint = segments !== null && main.store.level >= featureLevels.segments;
+  const isCheckpoint = segments !== null && main.replica === null;
   const groupOf = (group: GroupId, { store, replica, last }: SavedState): RestoredGroup => {
     const { base, entries } = replica ?? { base: last, entries: [] };
     const copyImage: RestoredGroup["copyImage"] = (append) => {
@@ -90,14 +90,13 @@ function fencingNotes(stores: readonly Store[], revisionBump: number, origin: Ne
 /** Lets running clients of the cluster `clusterId` follow its recovery, and keeps them from returning. */
 export function recordRecovery(store: Store, clusterId: string): void {
   const records = [recoveryChange(store.records, clusterId)];
-  if (store.level >= featureLevels.records && typeof store.records.after(records) !== "string")
-    store.amend({ records });
+  if (typeof store.records.after(records) !== "string") store.amend({ records });
 }
 
 /** Gives a restored store that has no lineage the one that the cluster `clusterId` reported. Returns whether it did. */
 export function inheritLineage(store: Store, clusterId: string): boolean {
   const records = [lineageChange(clusterId)];
-  if (store.level < featureLevels.records || typeof store.records.after(records) === "string") return false;
+  if (typeof store.records.after(records) === "string") return false;
   store.amend({ records });
   return true;
 }

@@ -24,7 +24,7 @@ import { ProaError } from "../lib/errors.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
 import { fencedGroups, inheritLineage, recordRecovery } from "./fencing.ts";
-import { defaultRevisionBump } from "../wire/mod.ts";
+import { defaultRevisionBump, floorLevel } from "../wire/mod.ts";
 import { scratchDirectory } from "./scratch_directory.ts";
 import { quoteAlways } from "../lib/shell_quote.ts";
 
@@ -84,10 +84,13 @@ export async function recoverDirectory(
     assert(self.id === nodeId, "the recovered node got the address of another node");
     const clusterId = randomBytes(16).toString("hex"); // two recovered nodes must not share a cluster id
     const membership = newMembership({ voters: [nodeId], servers: [self] });
-    endSavedRotation(store);
-    if (hadOtherMembers(survivor)) markCaInherited(store);
-    inheritLineage(store, survivor.identity.clusterId);
-    recordRecovery(store, survivor.identity.clusterId);
+    if (replica === null) {
+      store.raiseLevel(floorLevel);
+      endSavedRotation(store);
+      if (hadOtherMembers(survivor)) markCaInherited(store);
+      inheritLineage(store, survivor.identity.clusterId);
+      recordRecovery(store, survivor.identity.clusterId);
+    }
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
     const revisionBump = replica === null ? (request.revisionBump ?? defaultRevisionBump) : 0;

@@ -14,7 +14,7 @@ import {
   type SavedSnapshot,
 } from "../storage/mod.ts";
 import { type Store, ValueCache, type ValueStorage } from "../store/mod.ts";
-import { defaultRevisionBump, defaultSpace, featureLevels, supportedLevel, type Space } from "../wire/mod.ts";
+import { defaultRevisionBump, defaultSpace, floorLevel, supportedLevel, type Space } from "../wire/mod.ts";
 import { missingSpaces, withBackup, type BackupContents, contentsOf, readDirectory } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { endSavedRotation, markCaInherited } from "./restored_ca.ts";
@@ -137,9 +137,11 @@ function newCluster(
   });
   assert(hosted.length + missing.length === store.spaces.list.length, "a space is neither restored nor reported");
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
+  const raisesLevel = replica === null && store.level < floorLevel;
+  if (raisesLevel) store.raiseLevel(floorLevel);
   const hasEndedRotation = endSavedRotation(store);
   const hasMarkedCa = markCaInherited(store);
-  const hasInherited = main.clusterId !== undefined && inheritLineage(store, main.clusterId);
+  const hasInherited = replica === null && main.clusterId !== undefined && inheritLineage(store, main.clusterId);
   if (withoutAuth) store.disableAuth();
   const revision = (replica ?? store).revision + bumpRevision;
   const keepsRevisions = replica !== null || losses !== undefined || isEtcdMember;
@@ -151,7 +153,9 @@ function newCluster(
     ...(withoutAuth ? ["without auth"] : []),
     ...(replica === null ? [`new lease ids, bump ${revisionBump}`] : []),
     ...(markCompacted ? ["compacted"] : []),
-    ...(store.level >= featureLevels.segments ? ["segments"] : []),
+    // Compatibility (0.7.0): its restore of the same backup must get the same id, unless the level is raised here.
+    ...(replica === null ? ["segments"] : []),
+    ...(raisesLevel ? [`level ${floorLevel}`] : []),
   ];
   const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });
   const groups = fencedGroups(main, hosted, { clusterId, membership, revisionBump, origin: "restore", segments });
@@ -214,7 +218,7 @@ function clusterIdOf(inputs: {
   readonly cluster: string;
   readonly membership: Membership;
   readonly token: string;
-  /** The options that alter the restored state. Nodes that differ in them must not form one cluster. */
+  /** What alters the restored state. Nodes that differ in them must not form one cluster. */
   readonly changes: readonly string[];
 }): string {
   const { voters, learners, servers } = inputs.membership;

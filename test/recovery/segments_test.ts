@@ -21,14 +21,13 @@ const membership = newMembership({
   servers: [{ id: 1, replicate: "127.0.0.1:1", service: "127.0.0.1:2" }],
 });
 
-/** Restores a backup of 40 MiB at `level`, and returns the data directory. */
-async function restore(parent: string, level: number): Promise<string> {
+/** Restores a backup of 40 MiB, whose feature level has no segments, and returns the data directory. */
+async function restore(parent: string): Promise<string> {
   const versions = Array.from({ length: keyCount }, (_, n) => ({
     ...{ key: Buffer.from(`k${n}`), value: Buffer.alloc(512 * 1024, n) },
     ...{ createRevision: n + 2, modRevision: n + 2, version: 1, lease: 0n, isDelete: false },
   }));
   const store = Store.imported({ compactedRevision: 1, versions: () => versions, leases: [], rules: Rules.none });
-  store.raiseLevel(level);
   const [file, directory] = [join(parent, "backup"), join(parent, "data")];
   const facts = {
     clusterId: "c",
@@ -64,26 +63,19 @@ function rescue(directory: string) {
   return { keys: survivor.store.keyCount, leftOut: survivor.leftOut };
 }
 
-for (const [level, title] of [
-  [6, "V5: a restore and a recovery at level 6 write the format of 0.3.0"],
-  [7, "V5: a restore and a recovery at level 7 write a checkpoint"],
-] as const) {
-  const uses = level === 7;
-  test(title, () =>
-    inTempDirectory(async (parent) => {
-      const expected = { isAllowed: uses, hasSegments: uses, isCheckpoint: uses };
-      const data = await restore(parent, level);
-      expect(formatOf(data)).toEqual(expected);
-      await recoverDirectory(runtime, { data, confirm: () => undefined });
-      expect(formatOf(data)).toEqual(expected);
-      expect(rescue(data)).toEqual({ keys: keyCount, leftOut: [] });
-    }),
-  );
-}
+test("V5: a restore and a recovery write a checkpoint", () =>
+  inTempDirectory(async (parent) => {
+    const expected = { isAllowed: true, hasSegments: true, isCheckpoint: true };
+    const data = await restore(parent);
+    expect(formatOf(data)).toEqual(expected);
+    await recoverDirectory(runtime, { data, confirm: () => undefined });
+    expect(formatOf(data)).toEqual(expected);
+    expect(rescue(data)).toEqual({ keys: keyCount, leftOut: [] });
+  }));
 
 test("a rescue names each key of a missing segment", () =>
   inTempDirectory(async (parent) => {
-    const data = await restore(parent, 7);
+    const data = await restore(parent);
     rmSync(join(data, "segments", "0-2.segment"));
     const { keys, leftOut } = rescue(data);
     expect(keys).toBe(64);
