@@ -88,13 +88,13 @@ describe.skipIf(reason !== null)(`the release check${leftOut(reason)}`, () => {
     inClone(async (clone) => {
       const failing = { script: "echo the cause; [ $0 != test/a_test.ts ]" };
       const skipping = { script: "echo ' 1 skip'", parts: ["test/b_test.ts"] };
-      const partial = { script: "echo $1; false", batch: 3, passedIn: (output) => output.split("\n") };
+      const batched = { script: "false", batch: 3 };
       const results = ["failed", "failed", "failed"];
-      expect(await clone.check(failing, skipping, partial)).toMatchObject({ results, ran: { length: 5 } });
+      expect(await clone.check(failing, skipping, batched)).toMatchObject({ results, ran: { length: 5 } });
       expect(clone.output).toContain("a_test.ts failed, see dist/step0/test-a_test.ts.log\nthe cause\n");
       expect(clone.output).toMatch(/^step2 +failed +\d+:\d\d +\d+:\d\d\ntotal +\d+:\d\d/m);
       expect(await clone.check(failing, skipping)).toEqual({ results: results.slice(1), ran: tests.slice(0, 2) });
-      expect((await clone.check({ ...partial, batch: 1 })).ran).toEqual(["test/a_test.ts", "test/manual_test.ts"]);
+      expect((await clone.check({ ...batched, batch: 1 })).ran).toEqual(tests);
 
       expect((await clone.check({ ...skipping, maySkip: true })).results).toEqual(["passed"]);
 

@@ -20,11 +20,9 @@ export interface Step {
   /** The files that a part depends on, besides {@link Sources.common}. */
   readonly files: (part: string) => readonly string[];
   /** Any other data that a part depends on. */
-  readonly settings?: (part: string) => unknown;
+  readonly settings?: () => unknown;
   /** Whether the command passes although it has skipped a test. */
   readonly maySkip?: boolean;
-  /** The parts that have passed according to the output of a failed command. Default: none. */
-  readonly passedIn?: (output: string) => readonly string[];
 }
 
 export interface Run {
@@ -96,7 +94,7 @@ class StepRun {
     const variables = Object.entries(process.env).filter(([name]) => testVariable.test(name));
     const recordOf = (part: string): string => {
       const files = run.sources.hashOf(step.files(part));
-      const inputs = [part, step.command([part]), step.env, step.settings?.(part), variables.sort(), common, files];
+      const inputs = [part, step.command([part]), step.env, step.settings?.(), variables.sort(), common, files];
       return join(run.directory, "passed", createHash("sha256").update(JSON.stringify(inputs)).digest("hex"));
     };
     const records = step.parts.map((part) => [part, recordOf(part)] as const);
@@ -133,7 +131,7 @@ class StepRun {
 
     const output = readFileSync(log, "utf8");
     const hasPassed = status === 0 && (step.maySkip === true || !skipped.test(output));
-    for (const part of hasPassed ? parts : (step.passedIn?.(output) ?? [])) this.remember(part);
+    if (hasPassed) for (const part of parts) this.remember(part);
     const title = `${step.name}: ${first}${parts.length > 1 ? ` and ${parts.length - 1} more` : ""}`;
     const reason = this.isStopped ? "stopped" : status === 0 ? "skipped a test" : "failed";
     const outcome = hasPassed ? "passed" : `${reason}, see ${relative(run.sources.root, log)}`;

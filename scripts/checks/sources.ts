@@ -8,7 +8,7 @@ const manual = /^(docs\/|[A-Z]+\.md$)/;
 const namesManual = /\.md\b|["'`/]docs\b/;
 /** These files count only for the checks that reach them. All other files, except for the manual, count for every check. */
 const selective =
-  /^(test\/|bench\/|\.ci\/|\.github\/|scripts\/(checks|generate_|mutants|real_programs|released|seeds|settings_page))/;
+  /^(test\/|bench\/|\.ci\/|\.github\/|scripts\/(checks|generate_|mutants|real_programs|seeds|settings_page))/;
 /** It only decides which test starts first. */
 const timings = "test/timings.json";
 const isModule = (path: string): boolean => /\.(ts|mjs)$/.test(path);

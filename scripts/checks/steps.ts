@@ -3,10 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { latestRelease } from "../../test/helpers/released_build.ts";
 import { firstSeed } from "../../test/helpers/seeds.ts";
-import { exceptions } from "../released/exceptions.ts";
-import { blackBoxTests } from "../released/selection.ts";
 import type { Step } from "./runner.ts";
 import type { Sources } from "./sources.ts";
 import { slowestFirst } from "./timings.ts";
@@ -35,7 +32,6 @@ export function releaseSteps(sources: Sources): readonly Step[] {
       slots: slotsOfCore,
       files: () => sources.all,
     },
-    releasedStep(sources),
     memory({ seed: firstSeed, minutes: 3, data: "400MB" }),
     { ...single("programs", ["bun", "scripts/real_programs.ts"]), slots: slotsOfCore },
     {
@@ -162,15 +158,4 @@ function portableTests(sources: Sources): readonly string[] {
     bunOnlyTests.test(file) || sources.reachedFrom(file).some((path) => bunOnlyHelpers.includes(path));
   const tests = sources.matching(RegExp(`^test/(${folders})/.*_test\\.ts$`));
   return tests.filter((file) => file.startsWith("test/runtime/") || !needsBun(file));
-}
-
-/** The files of the newest release share one checkout. Its tests and its manual come from git. */
-function releasedStep(sources: Sources): Step {
-  return {
-    ...{ name: "released", minutes: 30, slots: allSlots, parts: blackBoxTests(), batch: Infinity },
-    command: (files) => ["bun", "scripts/released.ts", ...files],
-    files: () => sources.matching(/^scripts\/(released(?!\/exceptions)|mutants\/(plant|mutant)\.ts)/),
-    settings: (file) => [latestRelease, exceptions.filter((exception) => exception.file === file)],
-    passedIn: (output) => output.match(/(?<=^ok +)\S+(?=: \d+ passed)/gm) ?? [],
-  };
 }
