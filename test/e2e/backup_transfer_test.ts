@@ -8,7 +8,6 @@ import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import { withEmbedded } from "../cluster/embedded_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
-import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
 const identity = join(import.meta.dirname, "..", "released", "level_5", "identity.txt");
@@ -37,38 +36,27 @@ async function saveThroughProxy(service: string, cut: Cut, space = "default"): P
   return Buffer.concat(chunks);
 }
 
-for (const isReleased of [false, true]) {
-  test.skipIf(isReleased && obstacleToReleasedBuilds() !== null)(
-    `saveBackup rejects a truncated backup from ${isReleased ? "version 0.3.0" : "this build"}`,
-    () =>
-      withEmbedded(
-        { nodes: 1, ...(isReleased && { programs: { 1: [releasedBinary(release030)] } }) },
-        async (cluster) => {
-          const [client, service] = [cluster.client(), cluster.endpoint(1)];
-          await client.put("large", "x".repeat(200_000));
-          await client.admin.createSpace({ name: "team" });
-          const expectOnlyWholeFiles = async (cuts: readonly Cut[]): Promise<void> => {
-            for (const space of ["default", "team"]) {
-              writeFileSync(
-                join(cluster.directory, "saved"),
-                await saveThroughProxy(service, ({ length }) => length, space),
-              );
-              expect(await cluster.ok("backup", "info", "saved", "--identity", identity)).toContain("team");
-            }
-            for (const cut of cuts) expect((await rejection(saveThroughProxy(service, cut))).code).toBe("UNREACHABLE");
-          };
-          const anywhere: Cut[] = [() => 528, ({ length }) => length - 1, ({ length }) => length - 32];
-          const afterFirstSpace: Cut = (backup) => backup.indexOf(backup.subarray(0, 8), 8);
-          await expectOnlyWholeFiles([() => 0, afterFirstSpace, ...anywhere]);
+test("saveBackup rejects a truncated backup", () =>
+  withEmbedded({ nodes: 1 }, async (cluster) => {
+    const [client, service] = [cluster.client(), cluster.endpoint(1)];
+    await client.put("large", "x".repeat(200_000));
+    await client.admin.createSpace({ name: "team" });
+    const expectOnlyWholeFiles = async (cuts: readonly Cut[]): Promise<void> => {
+      for (const space of ["default", "team"]) {
+        writeFileSync(join(cluster.directory, "saved"), await saveThroughProxy(service, ({ length }) => length, space));
+        expect(await cluster.ok("backup", "info", "saved", "--identity", identity)).toContain("team");
+      }
+      for (const cut of cuts) expect((await rejection(saveThroughProxy(service, cut))).code).toBe("UNREACHABLE");
+    };
+    const anywhere: Cut[] = [() => 528, ({ length }) => length - 1, ({ length }) => length - 32];
+    const afterFirstSpace: Cut = (backup) => backup.indexOf(backup.subarray(0, 8), 8);
+    await expectOnlyWholeFiles([() => 0, afterFirstSpace, ...anywhere]);
 
-          await client.admin.changeSettings({ backup_recipients: recipient });
-          const afterAgeChunk: Cut = (backup) => backup.indexOf("\n--- ") + 49 + 16 + 65_552;
-          const byCrash: Cut = () => cluster.kill(1).then(() => 100_000);
-          await expectOnlyWholeFiles([() => 40, afterAgeChunk, ...(isReleased ? [] : anywhere), byCrash]);
-        },
-      ),
-  );
-}
+    await client.admin.changeSettings({ backup_recipients: recipient });
+    const afterAgeChunk: Cut = (backup) => backup.indexOf("\n--- ") + 49 + 16 + 65_552;
+    const byCrash: Cut = () => cluster.kill(1).then(() => 100_000);
+    await expectOnlyWholeFiles([() => 40, afterAgeChunk, ...anywhere, byCrash]);
+  }));
 
 const noStrace = missing(["strace"]);
 

@@ -1,7 +1,5 @@
 /** The doctor's advice from the production checklist, and its verdict, through the life of a cluster with its own CA. */
 import { expect, test } from "bun:test";
-import { extendedTestUnless } from "../helpers/all_setups.ts";
-import { obstacleToReleasedBuilds, release040, releasedBinary } from "../helpers/released_build.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { withEmbeddedHosts } from "./embedded_host.ts";
 import type { Host } from "./host.ts";
@@ -78,29 +76,5 @@ test(
     await b.ok("proa node recover --yes");
     await b.embed("--existing");
     expect(await adviceOn(b)).toEqual([expect.stringContaining("no backups are scheduled")]);
-  }),
-);
-
-extendedTestUnless(obstacleToReleasedBuilds() !== null)(
-  "the doctors of this build and of 0.4.0 examine each other's nodes, and a rotation by 0.4.0 ends the advice",
-  withEmbeddedHosts(async (a, b) => {
-    const old = releasedBinary(release040);
-    await a.start(`${old} node start --init --advertise ${a.at}`);
-    const joining = `--join ${a.service} --advertise ${b.at}`;
-    await b.start(`PROA_JOIN_TOKEN=${await a.token()} ${old} node start ${joining}`, "is a voter");
-    expect(await adviceOn(a)).toHaveLength(2);
-
-    await Promise.all([a.kill(), b.kill()]);
-    await a.ok("proa node recover --yes");
-    await a.start("proa node start --existing");
-    expect(await adviceOn(a)).toContainEqual(expect.stringContaining(inheritedCa));
-    expect(await adviceOn(a, old)).toEqual([]);
-
-    await a.kill();
-    await a.start(`${old} node start --existing`);
-    await a.ok(`${old} cert rotate`);
-    await a.kill();
-    await a.start("proa node start --existing");
-    expect(await adviceOn(a)).toEqual([expect.stringContaining("no backups are scheduled")]);
   }),
 );

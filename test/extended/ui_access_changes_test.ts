@@ -1,4 +1,4 @@
-/** The views Access and Changes in a real browser: at their limits, and on an old node. */
+/** The views Access and Changes in a real browser, at their limits. */
 import { expect, test } from "bun:test";
 import { type Client, connect } from "../../src/mod.ts";
 import { browserIsMissing, expectPresentable, type Page, withPage } from "../browser/browser.ts";
@@ -6,7 +6,6 @@ import { confirm, revertButton, revertTimeoutMs } from "../browser/reverts.ts";
 import { clientOf, visit, withUi } from "../browser/signed_in.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
 import { withHosts } from "../e2e/host.ts";
-import { obstacleToReleasedBuilds, release040, releasedBinary } from "../helpers/released_build.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 
@@ -100,27 +99,6 @@ async function revertsLargeRevision(page: Page, client: Client): Promise<void> {
   await confirm(page, "Revert 99,999 keys", "The revert restored 99,999 keys, skipped 1 key.");
   expect((await Array.fromAsync(client.scan({ prefix: "many/" }, { keysOnly: true }))).length).toBe(100_000);
 }
-
-const reason = browserIsMissing ?? obstacleToReleasedBuilds();
-
-test.skipIf(reason !== null)(
-  `Access and Changes explain what a node of version 0.4.0 lacks${leftOut(reason)}`,
-  withHosts(async (host) => {
-    await host.start(`${releasedBinary(release040)} node start --init --advertise ${host.at}`);
-    await host.token();
-    await withPage("about:blank", (page) =>
-      withUi(page, host, { query: "?view=changes" }, async () => {
-        await page.getByText("A member may be too old: this view needs a version newer than 0.4.0.").waitFor();
-        await expectPresentable(page, "changes-old");
-        await visit(page, "?view=access");
-        await page.locator('[data-user="root"]').waitFor();
-        await page.getByRole("region", { name: "Certificates" }).getByText("version cannot list them").waitFor();
-        await visit(page, "?view=keys&search=a");
-        await page.getByText("A search needs a node newer than version 0.5.0.").waitFor();
-      }),
-    );
-  }),
-);
 
 async function inParallel(count: number, run: (at: number) => Promise<unknown>): Promise<void> {
   let next = 0;

@@ -11,8 +11,3 @@ export function variants<const A, const E>(always: readonly A[], { extended }: {
 
 /** A slow variant of a scenario. Outside the release check it is not declared, because CI treats a skip as a failure. */
 export const extendedTest = runsAllSetups ? test : () => undefined;
-
-/** An {@link extendedTest} that is skipped if a prerequisite is missing. */
-export function extendedTestUnless(isMissing: boolean) {
-  return runsAllSetups ? test.skipIf(isMissing) : extendedTest;
-}

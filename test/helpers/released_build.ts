@@ -1,6 +1,7 @@
-/** The executables of released commits, built from this clone's history, for tests that run them beside this build. */
+/** The previous release, from this clone's history, for the tests of compatibility. */
 import { installerEnvironment as env, spawnSync } from "./child_process.ts";
 import {
+  copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -15,83 +16,52 @@ import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
-/** The builds of version 0.1.0, from the oldest to the newest. */
-export const releasedCommits = ["f3a0b72", "157292b", "beb5d7d", "618c0cf", "7f61497", "92a8347", "33df7d8"] as const;
+/** Version 0.7.0. */
+export const previousRelease = "c73734a1";
 
-/** Version 0.2.0. */
-export const release020 = "f0320a97";
+/** The folders of two samples in test/released. */
+export const [release030, release050] = ["f19bdd1e", "b4409a5a"];
 
-/** Version 0.3.0, the last without segments. */
-export const release030 = "f19bdd1e";
-
-/** Version 0.4.0. */
-export const release040 = "5222e1e4";
-
-/** Version 0.5.0. */
-export const release050 = "b4409a5a";
-
-/** Version 0.6.0, the last at feature level 8. */
-export const release060 = "14e8152c";
-
-/** A test that needs the behaviour of one version names that version instead. */
-export const latestRelease = release060;
-
-export const allReleases = [...releasedCommits, release020, release030, release040, release050, release060] as const;
-
-export type Release = (typeof allReleases)[number];
-
-export function isReleased(commit: string): commit is Release {
-  return (allReleases as readonly string[]).includes(commit);
-}
-
-/** Why the released builds cannot be made here; null where they can. */
+/** Why the previous release cannot be built here; null if it can. */
 export function obstacleToReleasedBuilds(): string | null {
   if (process.platform === "win32") return "tar and links are used differently on Windows";
-  const isHere = (commit: string): boolean =>
-    spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root, env }).status === 0;
-  const missing = allReleases.find((commit) => !isHere(commit));
-  return missing === undefined ? null : `the history of this clone does not hold ${missing}`;
+  const { status } = spawnSync("git", ["cat-file", "-e", `${previousRelease}^{commit}`], { cwd: root, env });
+  return status === 0 ? null : `the history of this clone does not hold ${previousRelease}`;
 }
 
-/** The path of a released executable. */
-export function releasedBinary(released: Release): string {
-  const sources = releasedSources(released);
+/** The path of the released executable. */
+export function releasedBinary(): string {
+  const sources = releasedSources();
   const binary = join(sources, "dist", "proa");
   // The script takes a lock, so concurrent callers share one build.
   if (!existsSync(binary)) must(join(root, "node_modules", ".bin", "bun"), ["scripts/build.ts"], sources);
   return binary;
 }
 
-/** A release that can be built or imported. It has no tests, which the runner would find there. */
-export function releasedSources(released: Release): string {
-  return extract(released, released, "src cli scripts package.json package-lock.json tsconfig.json", (directory) => {
+/** The released sources, which can be built or imported with the packages of this clone. */
+export function releasedSources(): string {
+  return extract("sources", "src cli scripts package.json tsconfig.json", (directory) => {
+    symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
+    // The build finds the licences of the installed packages through the lock file.
+    copyFileSync(join(root, "package-lock.json"), join(directory, "package-lock.json"));
     // These options take three quarters of the time of a build, and change no behaviour.
     const script = join(directory, "scripts", "build.ts");
-    writeFileSync(script, readFileSync(script, "utf8").replaceAll(/"--(bytecode|sourcemap[=\w]*)",/g, ""));
-    // Some builds of 0.1.0 patch the machine code of their Bun for a faster start. The pinned Bun has other code.
-    const patcher = join(directory, "scripts", "executable_start.ts");
-    if (existsSync(patcher)) writeFileSync(patcher, "export const adaptStart = () => false;\n");
-    // The pinned Bun no longer has this engine setting, and would not start with it.
-    const settings = join(directory, "src", "runtime", "bun_settings.ts");
-    if (!existsSync(settings)) return;
-    writeFileSync(settings, readFileSync(settings, "utf8").replace(/^ *BUN_JSC_maxNumberOfWorklistThreads:.*\n/m, ""));
+    writeFileSync(script, readFileSync(script, "utf8").replaceAll(/"--(bytecode|sourcemap=linked)",/g, ""));
   });
 }
 
-/** A directory with the sources, the manual and the examples of a release. Its imports of `proa` resolve to this clone. */
-export function releasedFiles(released: Release): string {
-  return extract(released, `${released}-files`, ". :!test ':(glob,exclude)*.json'");
+/** The released manual and examples. They have no package.json, so their imports of `proa` resolve to this clone. */
+export function releasedManual(): string {
+  return extract("manual", "README.md docs examples");
 }
 
-function extract(released: Release, name: string, parts: string, adapt?: (directory: string) => void): string {
-  const directory = join(root, "dist", "released", name);
+function extract(name: string, paths: string, adapt?: (directory: string) => void): string {
+  const directory = join(root, "dist", "released", `${previousRelease}-${name}`);
   if (existsSync(directory)) return directory;
   mkdirSync(dirname(directory), { recursive: true });
   const temporary = mkdtempSync(`${directory}-`);
   try {
-    // The development dependencies include s3mini only because version 0.2.0 needs it.
-    symlinkSync(join(root, "node_modules"), join(temporary, "node_modules"));
-    must("sh", ["-c", `git archive "$1" ${parts} | tar -x -C "$2"`, "sh", released, temporary], root);
+    must("sh", ["-c", `git archive ${previousRelease} ${paths} | tar -x -C "$1"`, "sh", temporary], root);
     adapt?.(temporary);
     renameSync(temporary, directory);
   } catch (error) {
@@ -105,5 +75,5 @@ function extract(released: Release, name: string, parts: string, adapt?: (direct
 function must(program: string, args: readonly string[], cwd: string): void {
   const { status, stderr, error } = spawnSync(program, args, { cwd, env, encoding: "utf8" });
   if (error !== undefined) throw error;
-  if (status !== 0) throw new Error(`Cannot build a released commit: ${program} ended with ${status}: ${stderr}`);
+  if (status !== 0) throw new Error(`Cannot build the previous release: ${program} ended with ${status}: ${stderr}`);
 }

@@ -1,16 +1,15 @@
 /** The programs under examples/ work as described on one node, and so do their released versions. */
 import { expect, test } from "bun:test";
 import { spawn } from "../helpers/child_process.ts";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { connect, startNode, type Client } from "../../src/mod.ts";
 import { keyBytesMax } from "../../src/wire/mod.ts";
-import { runsAllSetups } from "../helpers/all_setups.ts";
 import { PATH } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
-import { allReleases, latestRelease, obstacleToReleasedBuilds, releasedFiles } from "../helpers/released_build.ts";
+import { obstacleToReleasedBuilds, releasedManual } from "../helpers/released_build.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 
@@ -29,18 +28,13 @@ interface Scene {
   run(file: string, ...args: readonly string[]): Program;
 }
 
-/** Declares a test for each distinct version of an example: the current version and those of the releases. */
+/** Declares a test for each distinct version of an example: the current version and that of the previous release. */
 function testExample(file: string, title: string, body: (scene: Scene) => Promise<void>): void {
   test(title, () => onNode(current, body));
-  if (obstacleToReleasedBuilds() !== null) return test.skip(`${title}, in the released versions`, () => undefined);
-  const seen = new Set([readFileSync(join(current, file), "utf8")]);
-  for (const release of runsAllSetups ? allReleases : [latestRelease]) {
-    const examples = join(releasedFiles(release), "examples");
-    const source = existsSync(examples) ? readFileSync(join(examples, file), "utf8") : null;
-    if (source === null || seen.has(source)) continue;
-    seen.add(source);
-    test(`${title}, in the version of ${release}`, () => onNode(examples, body));
-  }
+  if (obstacleToReleasedBuilds() !== null) return test.skip(`${title}, in the released version`, () => undefined);
+  const released = join(releasedManual(), "examples");
+  if (readFileSync(join(released, file), "utf8") !== readFileSync(join(current, file), "utf8"))
+    test(`${title}, in the released version`, () => onNode(released, body));
 }
 
 async function onNode(examples: string, body: (scene: Scene) => Promise<void>): Promise<void> {

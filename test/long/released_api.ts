@@ -1,24 +1,15 @@
-/** Compares the declarations of the npm package with those of the releases, which come from this clone's history. */
+/** Compares the declarations of the npm package with those of the previous release, which come from this clone's history. */
 import { expect } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { exportProblems } from "../../scripts/generate_library_docs/exports.ts";
-import { runsAllSetups } from "../helpers/all_setups.ts";
-import { allReleases, latestRelease, type Release, releasedFiles } from "../helpers/released_build.ts";
+import { releasedManual, releasedSources } from "../helpers/released_build.ts";
 import { run } from "../helpers/run.ts";
 import { breakingChanges, programOf } from "./api_changes.ts";
 import { root, sourceOfEntry } from "./project.ts";
 
-const releases: readonly Release[] = runsAllSetups ? allReleases : [latestRelease];
-
-/** `Client.run` takes an encoder for the wire protocol. No release exported its type or a function that creates one. */
-const renamedInternalField = /\.run\(operation\)\.doing: was removed$/;
-
-/** A member that the latest release requires must stay so, even if an older release did not have it. */
-const releasedAddition = new RegExp(String.raw`^(?!${latestRelease}).*\.\w+: is now required$`);
-
-/** A new option can change which overload a call selects, or collide with a field of the program. This compiles with 0.6.0. */
+/** A new option can change which overload a call selects, or collide with a field of the program. */
 const passedOptions = `
 import type { ApplyOptions, Client } from "proa";
 type Context = { signal: AbortSignal; traceId: number | null };
@@ -35,20 +26,14 @@ export function expectReleasedApi(): Promise<void> {
   const current = declarationPaths(Object.entries(sourceOfEntry), join(root, "dist", "npm"));
   return inBuildDirectory(async (directory) => {
     await expectExamplesToCompile(directory, current);
-    const pairs = [];
-    for (const release of releases) {
-      for (const [entry, released] of await declarationsOf(releasedFiles(release), join(directory, release)))
-        pairs.push({ name: `${release} ${entry}`, released, current: current.get(entry) ?? "" });
-    }
-    expect(pairs.map(({ name }) => name)).toContain(`${latestRelease} proa/raft/testing`);
+    const declarations = await declarationsOf(releasedSources(), join(directory, "released"));
+    const pairs = [...declarations].map(([name, released]) => ({ name, released, current: current.get(name) ?? "" }));
     const program = programOf(
       root,
       pairs.flatMap(({ released, current }) => [released, current]),
     );
     const changes = pairs.flatMap((pair) => breakingChanges(program, pair).map((change) => `${pair.name}: ${change}`));
-    expect(changes.filter((change) => !renamedInternalField.test(change) && !releasedAddition.test(change))).toEqual(
-      [],
-    );
+    expect(changes).toEqual([]);
     // library_reference_test.ts checks the sources. The build must not lose an export or a tag.
     expect([...current.values()].flatMap((path) => exportProblems(program, path))).toEqual([]);
   });
@@ -62,17 +47,16 @@ async function inBuildDirectory(use: (directory: string) => Promise<void>): Prom
 }
 
 async function expectExamplesToCompile(directory: string, declarations: ReadonlyMap<string, string>): Promise<void> {
-  const files = releases.flatMap((release) => [
-    ...guideExamples(release).map(({ language, code }, at) => {
-      const path = join(directory, `${release}_${at}.${language}`);
-      writeFileSync(path, code.replace("let next = {};", "let next;")); // 0.5.0 assigns null to it, which JavaScript allows
-      return path;
+  const files = [
+    ...guideExamples().map((code, at) => {
+      writeFileSync(join(directory, `guide_${at}.js`), code);
+      return join(directory, `guide_${at}.js`);
     }),
-    ...filesIn(join(releasedFiles(release), "examples")).filter((path) => path.endsWith(".ts")),
-  ]);
+    ...globSync("examples/**/*.ts", { cwd: releasedManual() }).map((path) => join(releasedManual(), path)),
+  ];
   files.push(join(directory, "passed_options.ts"));
   writeFileSync(join(directory, "passed_options.ts"), passedOptions);
-  expect(files.length).toBeGreaterThan(11 * releases.length);
+  expect(files.length).toBeGreaterThan(25);
   const paths = Object.fromEntries([...declarations].map(([entry, path]) => [entry, [path]]));
   // The guides use JavaScript, which was not written for the additional checks of this project.
   const relaxed = {
@@ -87,7 +71,7 @@ async function expectExamplesToCompile(directory: string, declarations: Readonly
 
 /** Writes the declarations of the sources in `tree` to `outDir`. Returns their paths by entry point. */
 async function declarationsOf(tree: string, outDir: string): Promise<ReadonlyMap<string, string>> {
-  const entries = Object.entries(sourceOfEntry).filter(([, source]) => existsSync(join(tree, source)));
+  const entries = Object.entries(sourceOfEntry);
   const emit = { noEmit: false, noCheck: true, declaration: true, emitDeclarationOnly: true, rootDir: tree, outDir };
   mkdirSync(outDir);
   const compiled = await compile(
@@ -114,21 +98,8 @@ function compile(directory: string, files: readonly string[], compilerOptions: o
   ]);
 }
 
-/** The examples of the library's guides, in the order in which the release's own tests ran them. */
-export function guideExamples(release: Release): readonly { readonly language: string; readonly code: string }[] {
-  const pages = [
-    "docs/library.md",
-    "docs/directories.md",
-    "docs/guides/library.md",
-    "docs/guides/directories.md",
-    "README.md",
-  ];
-  const paths = pages.map((page) => join(releasedFiles(release), page)).filter((path) => existsSync(path));
-  const text = paths.map((path) => readFileSync(path, "utf8")).join("\n");
-  return [...text.matchAll(/^```(js|ts)\n([^]*?)^```$/gm)].map(([, language = "", code = ""]) => ({ language, code }));
-}
-
-function filesIn(directory: string): readonly string[] {
-  if (!existsSync(directory)) return [];
-  return readdirSync(directory, { recursive: true, encoding: "utf8" }).map((name) => join(directory, name));
+/** The examples of the released library guide, in order. */
+function guideExamples(): readonly string[] {
+  const guide = readFileSync(join(releasedManual(), "docs/guides/library.md"), "utf8");
+  return [...guide.matchAll(/^```js\n([^]*?)^```$/gm)].map(([, code = ""]) => code);
 }

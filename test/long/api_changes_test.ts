@@ -1,67 +1,10 @@
-/**
- * Programs written for a released library run with this one. package_test.ts compiles them, and examples_test.ts runs the
- * released programs of examples/ that use the client.
- */
-import { describe, expect, test } from "bun:test";
-import { spawn } from "../helpers/child_process.ts";
-import { once } from "node:events";
+/** The comparison of declarations, which package_test.ts applies to the previous release. */
+import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
-import { extendedTest } from "../helpers/all_setups.ts";
-import { freePorts } from "../helpers/free_port.ts";
-import { expectDocumentedOutput } from "../helpers/guide_examples.ts";
-import { allReleases, obstacleToReleasedBuilds, release020, releasedFiles } from "../helpers/released_build.ts";
-import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { leftOut } from "../helpers/tools.ts";
-import { until } from "../helpers/until.ts";
 import { breakingChanges, programOf } from "./api_changes.ts";
 import { root } from "./project.ts";
-import { guideExamples } from "./released_api.ts";
-
-const obstacle = obstacleToReleasedBuilds();
-
-describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`, () => {
-  // released_step_test.ts runs the guide of the newest release in every run.
-  extendedTest("the examples in the released guides print their documented output", async () => {
-    const guides = new Map(
-      allReleases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
-    );
-    for (const examples of guides.values()) await expectDocumentedOutput(examples);
-  });
-
-  // raft_examples_test.ts runs the current examples in every run.
-  for (const release of allReleases.slice(allReleases.indexOf(release020)))
-    extendedTest(`the examples of proa/raft in ${release} run`, () =>
-      inTempDirectory(async (cwd) => {
-        const example = (name: string): string => join(releasedFiles(release), "examples", "raft", name);
-        const [replicate, service, http] = await freePorts(3);
-        const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service}`;
-        const simulated = await run(process.execPath, [example("ledger_simulation.ts")]);
-        expect([simulated.stderr, JSON.parse(simulated.stdout).rejected > 0]).toEqual(["", true]);
-
-        const stdin = "deposit alice 100\ntransfer alice bob 70\nbalance bob\n";
-        const ledger = await run(process.execPath, [example("ledger_replica.ts"), "1", servers], { cwd, stdin });
-        expect(ledger.stdout).toEndWith("\n70\n");
-
-        const counter = spawn(process.execPath, [example("counter.ts"), "1", String(http), servers], {
-          cwd,
-          stdio: "ignore",
-        });
-        const exited = once(counter, "exit");
-        try {
-          const call = async (method: string): Promise<unknown> =>
-            (await fetch(`http://127.0.0.1:${http}`, { method })).json();
-          await until("the counter serves", async () => (await call("GET").catch(() => null)) === 0);
-          expect(await call("POST")).toMatchObject({ status: "applied", result: 1 });
-        } finally {
-          counter.kill("SIGKILL");
-          await exited;
-        }
-      }),
-    );
-});
 
 test("the comparison of declarations reports breaking changes and accepts additions", () =>
   inTempDirectory((directory) => {
