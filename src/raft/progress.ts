@@ -120,12 +120,6 @@ export class Progress {
     return this.state === "replicate" ? this.inflights.full : this.probeSent || this.state === "snapshot";
   }
 
-  /** Whether the follower owes the response to an append. The leader's log starts at `firstIndex`. */
-  awaitsAppendResponse(firstIndex: Index): boolean {
-    if (this.hasReverted || this.cannotRead || this.nextIndex < firstIndex) return false;
-    return this.state === "probe" || this.inflights.length > 0;
-  }
-
   /** An append of `count` entries, ending at `lastIndex`, was handed out. */
   onSent(sent: { readonly count: number; readonly lastIndex: Index; readonly bytes: number }): void {
     assert(!this.paused, "sent to a paused follower");

@@ -6,7 +6,6 @@ import { memberRecordPrefix } from "../../src/service/cluster/member_record.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { serverOf } from "../../src/sim/world/incarnation.ts";
 import { sparesIn } from "../../src/store/groups/mod.ts";
-import { hideStallReports } from "../cluster/older_reports.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
 
@@ -224,23 +223,18 @@ test("with the setting, a learner that stays replicates every space, unlike a jo
   }));
 
 test.each([
-  ["follower", "default", "this build"],
-  ["follower", "busy", "this build"],
-  ["leader", "default", "this build"],
-  ["leader", "busy", "this build"],
-  ["follower", "default", "0.5.0"],
-  ["follower", "busy", "0.5.0"],
-  ["leader of busy", "busy", "0.5.0"],
-])("the %s is replaced in every space if its disk hangs at a write to %s (%s)", (role, space, build) =>
+  ["follower", "default"],
+  ["follower", "busy"],
+  ["leader", "default"],
+  ["leader", "busy"],
+])("the %s is replaced in every space if its disk hangs at a write to %s", (role, space) =>
   inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
-    const { cluster, client, world, leader, follower, other, newSession } = scene;
+    const { client, world, leader, follower, other, newSession } = scene;
     await client.admin.createSpace({ name: "busy", voters: [1, 2, 3] });
-    if (build !== "0.5.0") for (const name of ["a", "b", "c"]) await client.admin.createSpace({ name });
+    for (const name of ["a", "b", "c"]) await client.admin.createSpace({ name });
     const spare = await addSpare(scene);
     const hung = role === "leader" ? leader : follower;
-    const busyLeader = role === "leader of busy" ? hung : other;
-    await newSession({ space: "busy" }).library.admin.transferLeadership(busyLeader.id).catch(asProaError);
-    if (build === "0.5.0") for (const node of cluster.nodes) hideStallReports(node, hung.id);
+    await newSession({ space: "busy" }).library.admin.transferLeadership(other.id).catch(asProaError);
     await world.sleep(afterMs);
     const events = replacementEvents(scene);
     hung.disk.hang();

@@ -21,7 +21,7 @@ export interface DiskResources {
 /** A group may create a snapshot, a segment of payloads and a segment of values at any time. */
 const inodesPerGroup = 3;
 /** The disk alarm clears this share of its margin above the threshold that raised it. */
-export const diskClearingShare = 1 / 8;
+const diskClearingShare = 1 / 8;
 /** Copies of values leave this much of a full disk to the log. */
 const logRoomBytes = 4 * mebibyte;
 /** Shrinking the log blocks the node, so it copies no more than this. */

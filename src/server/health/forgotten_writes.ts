@@ -29,9 +29,8 @@ export class ForgottenWrites {
     for (const [group] of report.logs) {
       const floor = node.hosts(group) ? node.inspect(group).floor : null;
       if (floor?.term !== Infinity || floor.partner !== null) continue;
-      // Compatibility (0.6.0): without the word of the sender, the voters in this node's log must do.
-      const isPartner = report.pairs?.some(([id, partner]) => id === group && partner === node.id);
-      if (isPartner ?? this.ownPartner(group) === from) node.raiseFloor(group, { ...floor, partner: from });
+      if (report.pairs.some(([id, partner]) => id === group && partner === node.id))
+        node.raiseFloor(group, { ...floor, partner: from });
     }
   }
 
@@ -40,7 +39,7 @@ export class ForgottenWrites {
   }
 
   /** For the report of this node. A joint configuration does not count, because the others may have completed it. */
-  pairsAmong(groups: readonly GroupId[]): NonNullable<Report["pairs"]> {
+  pairsAmong(groups: readonly GroupId[]): Report["pairs"] {
     return groups.flatMap((group) => {
       const { floor, membership } = this.node.inspect(group);
       const partner = floor === null && membership.outgoing.length === 0 ? this.ownPartner(group) : null;

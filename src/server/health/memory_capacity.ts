@@ -328,6 +328,6 @@ function storedBytesOf(memory: StoreMemory): number {
 }
 
 /** The history whose removal lets a process of `residentBytes` clear its memory alarm. Bytes. */
-export function residentExcessBytes(residentBytes: number, limitBytes: number): number {
+function residentExcessBytes(residentBytes: number, limitBytes: number): number {
   return (residentBytes - clearingShare * residentShares.alarm * limitBytes) / residentFactor;
 }

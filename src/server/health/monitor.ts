@@ -19,7 +19,6 @@ import type { GuardedTransport } from "./guarded_transport.ts";
 import { transferGroupsIfStalled, transferSpacesIfStale } from "./handovers.ts";
 import { HashCheck } from "./hash_check.ts";
 import { Incarnations } from "./incarnations.ts";
-import { ReleasedReports } from "./released_reports.ts";
 import { healthNotes } from "./notes.ts";
 import { decodeReport, encodeReport, type HashSample, type Report } from "./report.ts";
 
@@ -50,11 +49,6 @@ const reportIntervalMs = 1000;
 const changeDelayMs = 50;
 /** A report expires after this much running time: a node that is down must not block writes. */
 const reportTtlMs = 5000;
-/**
- * Compatibility (0.1.0): nodes log each report as an unknown message, so a peer that has never reported gets few of
- * them.
- */
-const probeIntervalMs = 300_000;
 /** Busy replicas are rarely at the same index, so all of them also sample the hash at multiples of this index. */
 const sampleEveryEntries = 128;
 /** A report holds the current hash of this many groups, in rotation, and as many periodic samples. */
@@ -74,11 +68,9 @@ export class HealthMonitor implements NodeHealth {
   private records: Node["records"] | null = null;
   private quarantine: Quarantine | null;
   private readonly capacity: Capacity;
-  private readonly released: ReleasedReports;
   private readonly stalls: DiskStalls;
   private readonly forgotten: ForgottenWrites;
   private readonly peers = new Map<NodeId, Peer>();
-  private readonly probedAt = new Map<NodeId, Millis>();
   private readonly checks = new Map<GroupId, HashCheck>();
   private unsent: HashSample[] = [];
   private rotation = 0;
@@ -101,7 +93,6 @@ export class HealthMonitor implements NodeHealth {
     private readonly options: MonitorOptions,
   ) {
     this.capacity = new Capacity(node, options);
-    this.released = new ReleasedReports(node);
     this.stalls = new DiskStalls(node, options.logger);
     this.forgotten = new ForgottenWrites(node);
     this.startedAt = this.memoryLimitReadAt = options.clock.now();
@@ -143,9 +134,10 @@ export class HealthMonitor implements NodeHealth {
   status(): HealthStatus {
     const { node } = this;
     const ledGroups = new Set(this.livePeers.flatMap(([id, { report }]) => (node.isPeerAlive(id) ? report.leads : [])));
-    const isOlderBuild = (id: NodeId): boolean => node.isPeerAlive(id) && !this.peers.has(id);
+    // The first report of a peer can arrive a second after its first Raft message.
+    const hasYetToReport = (id: NodeId): boolean => node.isPeerAlive(id) && !this.peers.has(id);
     const isAvailable = (group: GroupId): boolean =>
-      ledGroups.has(group) || (node.hosts(group) ? node.view(group).ready : node.locate(group).some(isOlderBuild));
+      ledGroups.has(group) || (node.hosts(group) ? node.view(group).ready : node.locate(group).some(hasYetToReport));
     const unavailable = node.spaces.list.filter(({ id }) => !isAvailable(id));
     const stalled = [...this.stalls.all].map(([id, ms]) => ({ node: id, stalled_ms: ms }));
     const status = { alarms: this.alarms, unavailable_spaces: unavailable.map(({ name }) => name) };
@@ -293,7 +285,7 @@ export class HealthMonitor implements NodeHealth {
       }),
       pairs: this.forgotten.pairsAmong(loggedGroups),
       alarms: this.raised,
-      stalls: this.stalls.measured,
+      stalls: this.stalls.own,
       hashes: this.quarantine === null ? [...this.unsent.slice(-hashesPerReport), ...current] : [],
       leads: node.ledGroups.filter((group) => node.view(group).ready),
       ...(node.catchUpOf(0) === "current" && this.outOfService === null && { policy: node.rules(0).stamp }),
@@ -312,19 +304,8 @@ export class HealthMonitor implements NodeHealth {
       directory: raft.directory,
       payload,
     } as const;
-    const receivers = node.servers.filter(({ id }) => id !== node.id && this.isReportDue(id));
+    const receivers = node.servers.filter(({ id }) => id !== node.id);
     options.transport.send(receivers.map(({ id }) => ({ ...message, to: id })));
-  }
-
-  private isReportDue(peer: NodeId): boolean {
-    const { clock, transport } = this.options;
-    const isSettled = clock.now() - this.startedAt > reportTtlMs && this.node.view(0).ready;
-    if (this.peers.has(peer) || !isSettled || !transport.connected(peer)) return true;
-    // Back off: wait as long as this node had been running at the previous attempt.
-    const last = this.probedAt.get(peer) ?? this.startedAt;
-    if (clock.now() - last < Math.min(probeIntervalMs, last - this.startedAt)) return false;
-    this.probedAt.set(peer, clock.now());
-    return true;
   }
 
   private receive({ from, directory, payload }: HealthReport): void {
@@ -336,9 +317,7 @@ export class HealthMonitor implements NodeHealth {
     const incarnations = known?.directory === directory ? known.incarnations : new Incarnations();
     const wasTruncated = incarnations.truncatedLogs.length > 0;
     const isNew = incarnations.add(report, options.clock.now());
-    const completed = this.released.complete(from, report, options.clock.now());
-    this.peers.set(from, { directory, incarnations, report: completed, heardAt: this.runningTime });
-    this.stalls.onReport(from, report, this.runningTime);
+    this.peers.set(from, { directory, incarnations, report, heardAt: this.runningTime });
     if (isNew) this.schedule(0);
     if ((isNew || !wasTruncated) && incarnations.truncatedLogs.length > 0)
       options.logger.log("error", rollbackOf(from).message);
@@ -481,7 +460,6 @@ function rollbackOf(node: NodeId): Alarm {
   return { kind: "ROLLBACK", node, message: `the disk of node ${node} was rolled back to an older copy` };
 }
 
-/** Compatibility (0.3.0): the doctor of that release fails on an unknown kind of alarm, so this one has only a new cause. */
 function segmentAlarms(node: Node): readonly Alarm[] {
   const alarm = {
     kind: "CORRUPT",

@@ -24,28 +24,25 @@ export interface Incarnation {
 export interface Report extends Incarnation {
   /** The alarms that the sender raised itself. */
   readonly alarms: readonly Alarm[];
-  /** The stalls that the sender has measured itself. Compatibility (0.5.0): nodes omit them. */
-  readonly stalls?: readonly Stall[];
+  /** The stall of the sender's own disk, if there is one. */
+  readonly stalls: readonly Stall[];
   readonly hashes: readonly HashSample[];
   /** The groups that the sender leads and can serve. */
   readonly leads: readonly GroupId[];
   /**
    * The revision of the access policy that the sender has applied, or 0 while authentication is disabled. Omitted by a
-   * sender that serves no requests. Compatibility (0.2.0): nodes never send it.
+   * sender that serves no requests.
    */
   readonly policy?: number;
-  /** The most history of one group that fits into the sender's memory. Bytes. Compatibility (0.2.0): nodes omit it. */
+  /** The most history of one group that fits into the sender's memory. Bytes. */
   readonly historyBytesMax?: number;
-  /** The same for the sender's disk, during its alarm. Compatibility (0.5.0): nodes omit it. */
+  /** The same for the sender's disk, during its alarm. */
   readonly diskHistoryBytesMax?: number;
-  /** The memory for the stored responses of one group, and of all groups. Compatibility (0.4.0): nodes omit them. */
+  /** The memory for the stored responses of one group, and of all groups. */
   readonly responseBytesMax?: number;
   readonly allResponsesBytesMax?: number;
-  /**
-   * Those groups of `logs` that have the sender and one other node as their voters. Compatibility (0.6.0): nodes omit
-   * them.
-   */
-  readonly pairs?: readonly (readonly [group: GroupId, partner: NodeId])[];
+  /** Those groups of `logs` that have the sender and one other node as their voters. */
+  readonly pairs: readonly (readonly [group: GroupId, partner: NodeId])[];
   /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
   readonly rolledBack: readonly (readonly [process: number, boot: number])[];
 }
@@ -80,8 +77,8 @@ function isReport(value: unknown): value is Report {
     every("logs", (extent) => hasTypes(extent, ["number", "number", "number"])) &&
     every("alarms", (alarm) => isRecord(alarm) && hasTypes([alarm["node"], alarm["message"]], ["number", "string"])) &&
     every("hashes", (sample) => hasTypes(sample, ["number", "number", "string"])) &&
-    (value["stalls"] === undefined || every("stalls", (stall) => hasTypes(stall, ["number", "number"]))) &&
-    (value["pairs"] === undefined || every("pairs", (pair) => hasTypes(pair, ["number", "number"]))) &&
+    every("stalls", (stall) => hasTypes(stall, ["number", "number"])) &&
+    every("pairs", (pair) => hasTypes(pair, ["number", "number"])) &&
     every("leads", (group) => typeof group === "number") &&
     every("rolledBack", (pair) => hasTypes(pair, ["number", "number"]))
   );

@@ -1,7 +1,6 @@
 /** The history is dropped for a disk or memory alarm only if that clears the alarm, and only as far as needed. */
 import { expect, test } from "bun:test";
 import { DiskHistoryLimit } from "../../../src/server/health/alarm_history.ts";
-import { encodeReport } from "../../../src/server/health/report.ts";
 import { PolicyCluster, team } from "../../service/policy_cluster.ts";
 import { del, encodeCommands, put } from "../../store/driver.ts";
 import { alarmsOf, monitor } from "./monitored_cluster.ts";
@@ -12,7 +11,7 @@ const value = "v".repeat(valueBytes);
 const spaces = [0, team];
 
 /** Each of two spaces has ten old versions. Node 1 leads the first space, node 2 the second, and node 3 neither. */
-function scene(monitored = [1, 2, 3]) {
+function scene() {
   const cluster = new PolicyCluster({ heartbeatMs: 300 });
   const write = (group: number, command): void => {
     const leader = cluster.node(group + 1);
@@ -26,14 +25,13 @@ function scene(monitored = [1, 2, 3]) {
   for (const group of spaces) for (let version = 0; version < 11; version++) write(group, put("key", value));
   const machines = [0, 1, 2, 3].map(() => ({ free: () => 1e10, limit: 1e9, resident: () => 0 }));
   const log: string[] = [];
-  const transports = monitored.map((id) =>
+  for (const id of [1, 2, 3])
     monitor(cluster, id, {
       freeBytes: () => machines[id].free(),
       readMemoryLimit: () => machines[id].limit,
       residentBytes: () => machines[id].resident(),
       logger: { log: (_level, text) => void (id === 1 && log.push(text)) },
-    }),
-  );
+    });
   const held = (name: "history" | "data", id = 3): number =>
     spaces.reduce((sum, group) => sum + cluster.node(id).storeOf(group).memory[name], 0);
   /** Raises the disk alarm of a node, which then lacks `bytes`. Dropped versions return their space after `delayMs`. */
@@ -49,7 +47,7 @@ function scene(monitored = [1, 2, 3]) {
   };
   const versions = (): readonly number[] =>
     spaces.map((group) => Math.floor(cluster.node(1).storeOf(group).memory.history / valueBytes));
-  return { cluster, machines, transports, log, write, held, fillDisk, versions };
+  return { cluster, machines, log, write, held, fillDisk, versions };
 }
 
 for (const [role, id] of Object.entries({ leader: 1, follower: 3 })) {
@@ -107,31 +105,6 @@ test("a memory limit below the size of the keys costs no history", () => {
   cluster.advance(20_000);
   expect([alarmsOf(cluster, 1), versions()]).toEqual([["NOMEMORY 3"], [10, 10]]);
 });
-
-for (const [kind, text, left] of [
-  ["NOSPACE", "disk space: 20 MiB free, 42 MiB needed", 10],
-  ["NOSPACE", "inodes for its segments: 3 free, 131 needed", 10],
-  ["NOSPACE", "disk space: 6 MiB free, 6.5 MiB needed", 4],
-  ["NOMEMORY", "memory (limit 64 MiB): the process uses 90 MiB", 10],
-  [
-    "NOMEMORY",
-    "memory (limit 64 MiB): keys and history take 25 MiB of the 19 MiB allowed, and must fall to 18 MiB",
-    10,
-  ],
-  ["NOMEMORY", "memory (limit 64 MiB): keys and history take 19 MiB of the 19 MiB allowed, and must fall to 18 MiB", 1],
-] as const) {
-  test(`${left} of 10 versions outlast a peer of 0.5.0 that is low on ${text}`, () => {
-    const { cluster, transports, versions } = scene([1, 2]);
-    const alarms = [{ kind, node: 3, message: `node 3 is low on ${text}` }];
-    const report = { process: 3, boot: 1, uptimeMs: 0, logs: [], hashes: [], leads: [], rolledBack: [], alarms };
-    const payload = encodeReport({ ...report, ...(kind === "NOMEMORY" && { historyBytesMax: 200_000 }) });
-    for (let second = 0; second < 10 && versions()[0] === 10; second++) {
-      for (const transport of transports) transport.onReport({ from: 3, directory: 3, payload });
-      cluster.advance(1000);
-    }
-    expect(versions()).toEqual([left, left]);
-  });
-}
 
 test("only the segments that the history holds count for a lack of inodes", () => {
   const segments = { all: () => Array.from({ length: 20 }) };

@@ -155,10 +155,18 @@ test("alternating reports from two processes indicate a clone until one process 
 });
 
 test("a report with a malformed field is ignored", () => {
-  const report = { ...first, alarms: [], hashes: [[0, 1, "a"]], leads: [0], rolledBack: [] } as const;
+  const report = {
+    ...first,
+    pairs: [],
+    alarms: [],
+    stalls: [],
+    hashes: [[0, 1, "a"]],
+    leads: [0],
+    rolledBack: [],
+  } as const;
   expect(decodeReport(encodeReport(report))).toEqual(report);
   for (const field of Object.keys(report))
-    for (const value of [null, "x", [null]])
+    for (const value of [undefined, null, "x", [null]])
       expect(decodeReport(encodeReport({ ...report, [field]: value }))).toBe(null);
 });
 
@@ -211,7 +219,7 @@ test("a file system that does not count its inodes has no limit", () => {
 test("a report with pairs and the cause log_incomplete is read as 0.7.0 writes it", () => {
   const sample =
     '{"process":7,"boot":2,"uptimeMs":900,"logs":[[0,3,9]],"pairs":[[0,2]],"hashes":[],"leads":[],"rolledBack":[],' +
-    '"alarms":[{"kind":"ROLLBACK","node":2,"message":"node 2 lacks entries","cause":"log_incomplete"}]}';
+    '"stalls":[],"alarms":[{"kind":"ROLLBACK","node":2,"message":"node 2 lacks entries","cause":"log_incomplete"}]}';
   const report = decodeReport(Buffer.from(sample));
   expect(report).toMatchObject({ pairs: [[0, 2]], alarms: [{ kind: "ROLLBACK", cause: "log_incomplete" }] });
   expect(Buffer.from(encodeReport(report)).toString()).toBe(sample);

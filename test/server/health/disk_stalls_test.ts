@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { assessHealth, type Assessment, toleratedFailures } from "../../../src/api/cluster_view.ts";
 import { quorumFindings } from "../../../src/doctor/checks/quorum.ts";
-import { hideStallReports } from "../../cluster/older_reports.ts";
 import { inVirtualTime, type Scene } from "../../cluster/virtual_cluster.ts";
 import { until } from "../../helpers/until.ts";
 
@@ -63,32 +62,13 @@ test("two stalled disks of three are a lost quorum", () =>
     await write;
   }));
 
-test.each([false, true])("a slow disk under constant load is not stalled (older build: %p)", (isOlder) =>
+test("a slow disk under constant load is not stalled", () =>
   inVirtualTime({ heartbeatMs: 300 }, async (scene) => {
     const { client, world, leader, follower } = scene;
-    if (isOlder) hideStallReports(leader, follower.id);
     follower.disk.latencyFactor = 300;
     for (let round = 0; round < 60; round++) {
       await client.put("k", String(round));
       await world.sleep(200);
       expect(leader.node.health.stalledMs(follower.id)).toBe(0);
     }
-  }),
-);
-
-test("the leader of a space finds the stall of a node that does not report it, but counts no pause", () =>
-  inVirtualTime(async ({ cluster, client, world, leader, follower, other, newSession }) => {
-    await client.admin.createSpace({ name: "other", voters: [other.id] });
-    await client.admin.changeSpace("other", { voters: [1, 2, 3] });
-    for (const node of [leader, other]) hideStallReports(node, follower.id);
-    await world.sleep(1100);
-    follower.disk.hang();
-    await newSession({ space: "other" }).library.put("k", "v");
-    await world.sleep(1100);
-    cluster.pause(follower.id);
-    await world.sleep(4000);
-    cluster.resume(follower.id);
-    await world.sleep(1500);
-    expect(leader.node.health.stalledMs(follower.id)).toBe(0);
-    await until(() => leader.node.health.stalledMs(follower.id) > 0);
   }));
