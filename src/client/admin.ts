@@ -27,8 +27,6 @@ export type MemberReference = number | string;
 export interface MemberChangeOptions extends CallOptions {
   /** Runs the checks and returns the result, but changes nothing. */
   readonly dryRun?: boolean | undefined;
-  /** @deprecated Use `dryRun`. */
-  readonly plan?: boolean | undefined;
 }
 
 /** The members that replicate a space. */
@@ -355,9 +353,7 @@ export class Admin {
     operationName: string,
     options: MemberChangeOptions,
   ): Promise<Json<"memberChangeResult">> {
-    const { dryRun, plan: formerName }: { dryRun?: boolean | undefined; plan?: boolean | undefined } = options;
-    const plan = dryRun === true || (formerName ?? dryRun);
-    return this.call("POST /v1/members", { body: { ...change, plan } }, operationName, options);
+    return this.call("POST /v1/members", { body: { ...change, plan: options.dryRun } }, operationName, options);
   }
 
   private async runFileTask(

@@ -62,7 +62,7 @@ function writesOf({ client, applied, kept, lock, registration }) {
   const view = client.prefix("");
   const rights = [{ access: "read", prefix: "a/" }];
   const ofCluster = (call) => [call, [], wholeCluster];
-  const ofMembers = (call) => [call, ["plan", "dryRun"], wholeCluster];
+  const ofMembers = (call) => [call, ["dryRun"], wholeCluster];
   const ofSpace = (call) => [call, [], noPut];
   return {
     put: [(o) => client.put("k/a", "2", o), putOptions, named],
@@ -271,15 +271,15 @@ test("every write of keys and leases honours the options that it accepts", () =>
     expect(ignored).toEqual([]);
   }));
 
-test("every membership change only plans with dryRun, as with plan", () =>
+test("every membership change only plans with dryRun, and rejects plan", () =>
   inVirtualTime({ joiners: 1 }, async ({ client, cluster }) => {
     const writes = writesOf({ client });
     for (const name of ["addLearner", "promote", "removeMember", "setVoters"]) {
       const [call] = writes[`admin.${name}`];
       const before = await client.admin.members();
-      const plan = await call({ plan: true });
-      expect(await call({ dryRun: true })).toEqual(plan);
-      expect(await call({ dryRun: true, plan: false })).toEqual(plan);
+      await call({ dryRun: true });
+      for (const plan of [true, "true", 1])
+        await expect(call({ plan })).rejects.toThrow('unknown field "plan"; did you mean dryRun?');
       expect((await client.admin.members()).servers).toEqual(before.servers);
       if (name !== "addLearner") continue;
       await cluster.join(4);

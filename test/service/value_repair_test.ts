@@ -245,7 +245,7 @@ test("V8 a removal names the remaining members that are down or cannot be repair
     const [leaving, down, ...others] = cluster.nodes.filter((host) => host !== leader);
     cluster.kill(down.id);
     const unverified = async (): Promise<unknown> =>
-      (await client.admin.removeMember(leaving.id, { plan: true })).unverified;
+      (await client.admin.removeMember(leaving.id, { dryRun: true })).unverified;
     expect(await unverified()).toEqual([{ id: down.id, reason: "no response: connection refused" }]);
     cluster.start(down.id);
     cluster.pause(down.id);
@@ -303,7 +303,7 @@ test("V8 the removal of a node that is down reports the value of which it has th
     for (const host of [leader, follower]) for (const key of keys) corrupt(host, key);
     await get(scene, leader, "a");
     await scene.world.sleep(2000);
-    const { unverified } = await client.admin.removeMember(other.id, { plan: true, timeoutMs: 1000 });
+    const { unverified } = await client.admin.removeMember(other.id, { dryRun: true, timeoutMs: 1000 });
     expect(unverified).toContainEqual({ id: leader.id, reason: "corrupt data is not repaired" });
   }));
 
@@ -392,7 +392,7 @@ async function pauseAll({ cluster, world }: Scene, durationMs: number): Promise<
 
 /** The members for which a dry run has accepted an earlier scrub. */
 async function recentScrubs({ client, other }: Scene): Promise<readonly number[]> {
-  const { recent_scrubs = [], unverified } = await client.admin.removeMember(other.id, { plan: true });
+  const { recent_scrubs = [], unverified } = await client.admin.removeMember(other.id, { dryRun: true });
   expect(unverified).toBeUndefined();
   return recent_scrubs.map(({ id }) => id);
 }
@@ -403,7 +403,7 @@ test("V8 a removal accepts a clean scrub for five minutes, and reports its age",
     await store(scene);
     const { nodes } = await client.admin.scrub();
     await pauseAll(scene, 290_000);
-    const { recent_scrubs } = await client.admin.removeMember(other.id, { plan: true });
+    const { recent_scrubs } = await client.admin.removeMember(other.id, { dryRun: true });
     expect(recent_scrubs.map(({ id }) => id)).toEqual([leader.id, follower.id].sort());
     for (const { age_ms } of recent_scrubs) expect(age_ms).toBeWithin(290_000, 295_000);
     expect(leader.node.integrity.status().last).toEqual(nodes.find(({ id }) => id === leader.id).pass);

@@ -37,9 +37,9 @@ function observed(name: string, original: Callable, onReached: (name: string) =>
       if (options !== undefined && isSuccess(result)) {
         const given = options.filter((option) => isSet(args.at(-1), option));
         // A dry run does not show that the write or its other options work.
-        const dryRuns = given.filter((option) => option === "dryRun" || option === "plan");
-        if (dryRuns.length === 0) onReached(name);
-        for (const option of dryRuns.length === 0 ? given : dryRuns) onReached(`${name} with ${option}`);
+        const isDryRun = given.includes("dryRun");
+        if (!isDryRun) onReached(name);
+        for (const option of isDryRun ? ["dryRun"] : given) onReached(`${name} with ${option}`);
       }
       observeFunctions(name, result, onReached);
       return result;

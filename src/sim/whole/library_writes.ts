@@ -19,7 +19,7 @@ const apply = [
 ] as const;
 const undo = ["atomic", "asDeployment", "message"] as const;
 const lock = ["ttlMs", "value", "command"] as const;
-const memberChange = ["dryRun", "plan"] as const;
+const memberChange = ["dryRun"] as const;
 
 /** `Class.method().name` is a function of the method's result. */
 export const libraryWrites = {

@@ -63,11 +63,9 @@ async function change(
     return { voters, learners };
   };
   const before = members();
-  for (const options of [{ dryRun: true }, { plan: true }, {}]) {
+  for (const options of [{ dryRun: true }, {}]) {
     const result = await send({ ...options, timeoutMs: 30_000 });
-    const isRight =
-      matches({ before, after }, result) &&
-      matches("dryRun" in options || "plan" in options ? before : after, members());
+    const isRight = matches({ before, after }, result) && matches("dryRun" in options ? before : after, members());
     check(isRight, "U1", () => `a change with ${show(options)} returned ${show(result)}, and left ${show(members())}`);
   }
 }
