@@ -4,7 +4,7 @@
  */
 import process from "node:process";
 import { Client } from "./client/client.ts";
-import type { CallOptions, ConnectOptions, DeleteResult, LeaseOptions, WriteResult } from "./client/calls.ts";
+import type { ConnectOptions } from "./client/calls.ts";
 import { type EnvironmentOptions, optionsFromEnvironment } from "./client/environment.ts";
 import { isSpaceInherited } from "./client/inherited_space.ts";
 import { demoServices } from "./demo/demo_services.ts";
@@ -80,15 +80,6 @@ export {
   type Permission,
   type SuggestedCommand,
 } from "./lib/errors.ts";
-
-/** @deprecated Use {@link CallOptions}. */
-export type AdminCallOptions = CallOptions;
-/** @deprecated Use {@link DeleteResult}. */
-export type Deleted = DeleteResult;
-/** @deprecated Use {@link LeaseOptions}. */
-export type Hanging = LeaseOptions;
-/** @deprecated Use {@link WriteResult}. */
-export type Written = WriteResult;
 
 /**
  * Creates a client for the cluster at `endpoints`. The client connects on its first call, so this succeeds even if the

@@ -1,14 +1,14 @@
 /** Checks the exports of an entry point, in its sources or in its declarations. It does not check doc comments. */
 import ts from "typescript";
 
-/** One line for each type that a program can meet but not import, and for each second name that is not deprecated. */
+/** One line for each type that a program can meet but not import, and for each second name of a declaration. */
 export function exportProblems(program: ts.Program, path: string): readonly string[] {
   const checker = program.getTypeChecker();
   const file = program.getSourceFile(path);
   const module = file && checker.getSymbolAtLocation(file);
   if (module === undefined) throw new Error(`${path} is not a module of the program`);
   const exported = checker.getExportsOfModule(module);
-  return [...missingTypes(program, exported), ...unmarkedAliases(checker, exported)];
+  return [...missingTypes(program, exported), ...secondNames(checker, exported)];
 }
 
 /** Every exported declaration is searched, so the result is empty only if the exports are complete at any depth. */
@@ -68,17 +68,10 @@ function needsExport(program: ts.Program, type: ts.Symbol): boolean {
   return !isConditional || (ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Export) !== 0;
 }
 
-/** Of several exports that name the same declaration, all but one must be deprecated. */
-function unmarkedAliases(checker: ts.TypeChecker, exported: readonly ts.Symbol[]): readonly string[] {
-  const current = exported.filter((symbol) => !isDeprecated(symbol) && !isDeprecated(targetOf(checker, symbol)));
-  return [...Map.groupBy(current, (symbol) => originalOf(checker, symbol)).values()]
+function secondNames(checker: ts.TypeChecker, exported: readonly ts.Symbol[]): readonly string[] {
+  return [...Map.groupBy(exported, (symbol) => originalOf(checker, symbol)).values()]
     .filter((names) => names.length > 1)
-    .map((names) => `${names.map(({ name }) => name).join(" and ")} are the same, so one needs the tag @deprecated`);
-}
-
-/** A tag without the replacement does not count. */
-function isDeprecated({ declarations = [] }: ts.Symbol): boolean {
-  return declarations.some((declaration) => ts.getJSDocDeprecatedTag(declaration)?.comment !== undefined);
+    .map((names) => `${names.map(({ name }) => name).join(" and ")} are the same, so export only one of them`);
 }
 
 /** Also follows `type A = B` and `const a = b`. */

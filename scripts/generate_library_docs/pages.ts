@@ -73,8 +73,7 @@ function entryPage(): string {
     "These pages list every function, method, option and type of the npm package. Your editor shows the same comments.\n" +
       "To learn the library, begin with [the library guide](../../guides/library.md).",
     ["| Import from | To |", "|---|---|", ...rows].join("\n"),
-    "A name that ends in `?` is optional. Each entry point exports every type that its signatures mention. A deprecated name\n" +
-      "[keeps working](../compatibility.md#programs-and-scripts).",
+    "A name that ends in `?` is optional. Each entry point exports every type that its signatures mention.",
   );
 }
 
@@ -97,8 +96,7 @@ class ModulePage {
       ["Functions and constants", functions],
       ["Main types", main.filter((symbol) => !isError(symbol))],
       ["Errors", types.filter(isError)],
-      ["Other types", types.filter((symbol) => !main.includes(symbol) && !isError(symbol) && !symbol.isDeprecated())],
-      ["Deprecated types", types.filter((symbol) => symbol.isDeprecated())],
+      ["Other types", types.filter((symbol) => !main.includes(symbol) && !isError(symbol))],
     ];
     const filled = groups.filter(([, members]) => members.length > 0);
     return paragraphs(
@@ -215,10 +213,7 @@ class ModulePage {
 
   /** Sets links to symbols as code, and turns the paths of the manual's pages into links. */
   private comment(comment: Comment | undefined): string {
-    const deprecation = comment?.getTag("@deprecated")?.content;
-    const warning =
-      deprecation === undefined ? [] : [{ kind: "text", text: " **Deprecated.** " } as const, ...deprecation];
-    const parts = [...(comment?.summary ?? []), ...warning].map((part) =>
+    const parts = (comment?.summary ?? []).map((part) =>
       part.kind === "inline-tag" ? { ...part, tag: "@linkcode" as const } : part,
     );
     const text = this.context.helpers.getCommentParts(parts).trim();

@@ -115,11 +115,6 @@ export class ByteWriter {
     return clone;
   }
 
-  /** Compatibility (0.4.0): appends `length` zeros. The declaration of `Client.run` exposes this method. */
-  skip(length: number): void {
-    this.bytes(new Uint8Array(length));
-  }
-
   /** The UTF-8 form of `text`, without a length. */
   text(text: string): void {
     this.bytes(utf8.encode(text));

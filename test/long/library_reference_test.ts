@@ -26,10 +26,10 @@ test("every public type can be imported, and docs/reference/library is up to dat
       expect(readFileSync(join(committed, page), "utf8")).toBe(readFileSync(join(fresh, page), "utf8"));
   }));
 
-test("the check of the exports finds types that cannot be imported, and second names without @deprecated", () =>
+test("the check of the exports finds types that cannot be imported, and second names", () =>
   inTempDirectory((directory) => {
     const missing = ["A mentions Inner, which is not exported"];
-    const unmarked = ["A and B are the same, so one needs the tag @deprecated"];
+    const twice = ["A and B are the same, so export only one of them"];
     const cases = [
       ["export declare function A(inner: Inner): void;", missing],
       ["export declare function A<T extends Inner>(): T;", missing],
@@ -40,10 +40,8 @@ test("the check of the exports finds types that cannot be imported, and second n
       ["declare class A { constructor(inner: Inner) }; export type { A };", []],
       ["export declare class A { protected a: Inner;\n/** @internal */\nb: Inner }", []],
       ["export interface A { field: Inner }; export type { Inner as Renamed };", []],
-      ["export interface A {}; export type { A as B };", unmarked],
-      ["export interface A<T> {}; export type B<T> = A<T>;", unmarked],
-      ["export interface A {}\n/** @deprecated */\nexport type B = A;", unmarked],
-      ["export interface A {}\n/** @deprecated Use A. */\nexport type B = A;", []],
+      ["export interface A {}; export type { A as B };", twice],
+      ["export interface A<T> {}; export type B<T> = A<T>;", twice],
       ["export interface A<T> {}; export type B = A<string>;", []],
     ] as const;
     const paths = cases.map(([source], at) => {
