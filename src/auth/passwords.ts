@@ -56,7 +56,7 @@ async function matches(password: string, digest: Uint8Array): Promise<boolean> {
   if (bcryptHash.test(text)) return matchesBcrypt(password, text);
   if (password.length > passwordLengthMax) return matches("", new Uint8Array(0));
   const [found, log2N = 0, r = 0, p = 0] = digest;
-  // Compatibility (0.1.0): any parameters were stored. A digest with invalid or excessive ones matches no password.
+  // Format (0.1.0): a stored digest may have invalid or excessive parameters. Such a digest matches no password.
   const isCostAllowed = log2N >= 1 && log2N <= defaultCost.log2N && r === defaultCost.r && p === defaultCost.p;
   const isKnown = found === version && digest.length === headBytes + saltBytes + hashBytes && isCostAllowed;
   const salt = isKnown ? digest.subarray(headBytes, headBytes + saltBytes) : new Uint8Array(saltBytes);

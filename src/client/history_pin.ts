@@ -13,7 +13,7 @@ import { mark } from "../lib/simulation.ts";
 export interface History {
   /** The cluster id and the group. */
   readonly id: string;
-  /** Null matches every lineage. Compatibility (0.4.0): nodes report none. */
+  /** Null matches every lineage. Format (0.4.0): cursors and lists of written files name none. */
   readonly lineage: string | null;
 }
 
@@ -25,7 +25,7 @@ export class HistoryPin {
     public id: string | null = null,
     public lineage: string | null = null,
     /**
-     * Other names of the lineage. Compatibility (0.4.0): a restore records no lineage, so after an upgrade the restored
+     * Other names of the lineage. Format (0.4.0): a restored directory records no lineage, so the restored
      * cluster reports its own id instead. Work that has followed that cluster knows the id. A new cluster never reports it.
      */
     public aliases = new Set<string>(),

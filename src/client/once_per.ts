@@ -50,7 +50,7 @@ export type OncePerResult<T> =
       readonly ran: false;
       readonly period: Date;
       readonly reason: "claimed" | "held";
-      /** Set if the job may not have run: a client of 0.4.0 has overwritten the claims, and their history is compacted. */
+      /** Set if the job may not have run: the claims were overwritten, and their history is compacted. */
       readonly assumed?: true;
     };
 

@@ -12,7 +12,7 @@
  *     token                      the fencing token of the holder, which makes the value unique
  *     host, user, pid, command   the holder, as it describes itself
  *
- * Compatibility (0.4.0): its clients read only `claimed_at`, and replace the record by one without the first two fields.
+ * Format (0.4.0): a record lacks the first two fields, and may have replaced a record that had them.
  */
 import { proa } from "../lib/errors.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
@@ -68,8 +68,8 @@ export function claimFields(record: PeriodRecord, period: Period): Readonly<Reco
 }
 
 /**
- * Compatibility (0.4.0): adds the claim of `period` if a client has overwritten it. The key's history has the claim. If
- * that history is compacted, the period counts as claimed, because a job must not run twice.
+ * Format (0.4.0): adds the claim of `period` if a record without `claims` has overwritten it. The key's history has the
+ * claim. If that history is compacted, the period counts as claimed, because a job must not run twice.
  */
 export async function withOverwrittenClaim(
   record: PeriodRecord,

@@ -23,6 +23,6 @@ export function statePath(env: PathEnvironment, name: string): string | null {
   const usual = home === null ? null : join(home, ".local", "state", "proa", name);
   if (configured === null) return usual;
   const path = join(configured, "proa", name);
-  // Compatibility (0.3.0): it ignored a path with a drive letter, so the data of such a user is in the home directory.
+  // Format (0.3.0): the data is in the home directory even if XDG_STATE_HOME names a path with a drive letter.
   return !configured.startsWith("/") && usual !== null && !existsSync(path) && existsSync(usual) ? usual : path;
 }

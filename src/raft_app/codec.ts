@@ -7,8 +7,8 @@ import type { Codec } from "./types.ts";
 const depthMax = { command: 100, any: 1000 };
 const escapedStringType = 4;
 /**
- * Wraps an array with escaped items, a `Buffer`, or `undefined`. Compatibility (0.2.0): a replica only unwraps it, and
- * so reads the last two as `Uint8Array` and null. Its clusters must therefore be written to with {@link encodePlain}.
+ * Wraps an array with escaped items, a `Buffer`, or `undefined`. Format (0.2.0): entries and snapshots hold the last
+ * two as `Uint8Array` and null. A cluster with such data keeps that encoding through {@link encodePlain}.
  */
 const wrapperType = 5;
 
@@ -28,8 +28,8 @@ export const messagePack: Codec = { encode: (value) => active.encode(value), dec
 export const canonicalMessagePack: Codec = createCodec({ isExact: false, isCanonical: true });
 
 /**
- * Encodes while {@link messagePack} writes the bytes of version 0.2.0, which all releases decode alike. The switch is not
- * an argument because an application's codec may call `messagePack` itself, for example to compress its output.
+ * Format (0.2.0): encodes while {@link messagePack} writes `Buffer` as `Uint8Array`, and `undefined` as null. The switch
+ * is not an argument because an application's codec may call `messagePack` itself, for example to compress its output.
  */
 export function encodePlain(codec: Codec, value: unknown): Uint8Array {
   active = plain;

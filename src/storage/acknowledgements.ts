@@ -25,7 +25,7 @@ export interface Acknowledgement {
 export interface AcknowledgementStore {
   /** Null if the group has no valid note. */
   read(group: GroupId): Acknowledgement | null;
-  /** The group's commit note, which is the only evidence that builds up to 0.6.0 have left. */
+  /** The group's commit note. Format (0.6.0): a directory has no acknowledgement notes, so this is its only evidence. */
   readCommitted(group: GroupId): EntryId | null;
   /** Survives the end of the process at once, and a power failure after a sync. */
   write(group: GroupId, note: Acknowledgement): void;

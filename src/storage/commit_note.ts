@@ -18,8 +18,8 @@ export const commitFile = "raft.db-committed" satisfies DataFileName;
 const slotBytes = 64;
 
 /**
- * Compatibility (0.4.0): on Deno, these builds appended each note, so a slot may hold the note of another group. Notes
- * that are written there now end with a tab, which every build trims, and other notes are ignored.
+ * Format (0.4.0): on Deno, each note was appended to the file, so a slot may hold the note of another group. On Deno, a
+ * note in its own slot therefore ends with a tab, and other notes are ignored.
  */
 const mayHaveAppendedNotes = "deno" in process.versions;
 const slotEnd = mayHaveAppendedNotes ? "\t\n" : " \n";

@@ -48,7 +48,7 @@ export function lossOf(log: NotedGroup): string | null {
   const end = `the log of group ${group} ends at entry ${last.index}`;
   if (committed !== null && committed.index > Math.max(last.index, note?.floor?.index ?? 0))
     return `${end}, but entry ${committed.index} was committed`;
-  // Compatibility (0.6.0): that build keeps no notes. A later leader has confirmed the log since this one was written.
+  // Format (0.6.0): a directory has no notes. A note of an earlier term is outdated: a later leader has confirmed the log.
   if (note === null || last.term > note.hardState.term) return null;
   if (!hasEntry(log, note.last)) return `${end}, but entry ${note.last.index} was acknowledged`;
   const { term, vote } = note.hardState;
@@ -72,7 +72,7 @@ export function notesAfterLosses(
 ): ReadonlyMap<GroupId, NoteAfterLoss> {
   if (logs.every((log) => lossOf(log) === null)) return new Map();
   const notes = logs.flatMap((log) => {
-    // Compatibility (0.6.0): without a note, the voters in the log must do.
+    // Format (0.6.0): a directory has no notes, so the voters in the log determine the partner.
     const partner = log.note === null ? partnerInLog(log.group) : log.note.partner;
     return partner === id && lossOf(log) === null ? [] : [[log.group, noteAfterLoss(log, partner)] as const];
   });

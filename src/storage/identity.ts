@@ -25,8 +25,8 @@ export interface Owner {
 
 export interface Identity extends Owner {
   /**
-   * Chosen at random when the directory is created. Compatibility (0.1.0): 0 in a directory that lacks the number, until
-   * it is opened.
+   * Chosen at random when the directory is created. Format (0.1.0): the identity file may lack the number, which is then
+   * 0 until the directory is opened.
    */
   readonly directoryNumber: DirectoryNumber;
 }

@@ -100,7 +100,7 @@ function isEntryKind(value: SqliteValue | undefined): value is EntryKind {
   return value === "commands" || value === "noop" || value === "membership";
 }
 
-/** Compatibility (0.1.0): defaults for configurations that were written before directories had numbers. */
+/** Format (0.1.0): a stored membership may lack the numbers of the directories. */
 export const legacyMembershipDefaults: Pick<Membership, "directories"> = { directories: [] };
 
 const utf8 = new TextEncoder();

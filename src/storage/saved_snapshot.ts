@@ -28,7 +28,7 @@ export interface SavedSnapshotMetadata extends SnapshotId {
   readonly savedAt: string;
   /** The version of proa that wrote it. */
   readonly version: string;
-  /** The name of the space. Compatibility (0.1.0): files lack this field and the following ones. */
+  /** The name of the space. Format (0.1.0): a header lacks this field and the following ones. */
   readonly space?: string;
   /** How many further spaces the store lists. Only `default` lists any. */
   readonly otherSpaces?: number;
@@ -38,7 +38,7 @@ export interface SavedSnapshotMetadata extends SnapshotId {
   readonly level?: number;
   /** Set if the data belongs to a state machine of `proa/raft`. Its revision counts commands. */
   readonly isReplica?: true;
-  /** The same in a cluster and in its restores. Absent if the cluster has none, and in the files of 0.7.0. */
+  /** The same in a cluster and in its restores. Absent if the cluster has none. Format (0.7.0): always absent. */
   readonly lineage?: string;
 }
 

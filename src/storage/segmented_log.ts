@@ -145,7 +145,7 @@ export class SegmentedLog implements Storage {
     };
     return {
       entries(range) {
-        // Compatibility (0.3.0): a cluster without segments cannot repair a replica, so a corrupt entry stops the node.
+        // Format (0.3.0): a directory without segments cannot be repaired, so a corrupt entry stops the node.
         if (!segments.isEnabled) return strictReader.entries(range);
         return segments.hasEntriesFrom(range.from)
           ? resolveAll(storedIn(range), segments)

@@ -13,7 +13,7 @@ import { closeDatabase, forgetDatabase, keepWalOnExit } from "./sqlite_abandon.t
 /**
  * A commit syncs whole pages, so small pages suit small entries. Large pages suit a log that holds large payloads itself,
  * as that of `proa/raft` does: they write payloads of 512 KiB 1.5 times as fast.
- * Compatibility (0.3.0): an existing database keeps its pages, because those builds open only large ones.
+ * Format (0.3.0): every database has large pages. An existing database keeps its page size.
  */
 export const pageSizes = { small: 4096, large: 16384 } as const;
 
@@ -24,7 +24,7 @@ export interface DatabaseLocation extends DirectoryLocation {
 
 /** The schema version. A higher number in a file means that a newer build wrote it. */
 const format = 3;
-/** The same schema in a directory that may have segments, which builds up to 0.3.0 must not open. */
+/** The same schema in a directory that may have segments. */
 export const formatWithSegments = 4;
 /** The previous schema, which looked up entries through a separate index on group and log index. */
 const formatWithIndex = 2;
@@ -276,8 +276,8 @@ function migrateToRowKeys(database: SqliteDatabase): void {
 }
 
 /**
- * Adds the column for commit notes. Compatibility (0.1.0): nodes may leave it empty, so the format number does not
- * change.
+ * Adds the column for commit notes. Format (0.1.0): the table of entries may lack it. The column may be empty, so the
+ * format number does not change.
  */
 function addCommitNoteColumn(database: SqliteDatabase): void {
   const table = database.prepare("SELECT sql FROM sqlite_schema WHERE name = 'entries'").get()?.["sql"];

@@ -137,7 +137,7 @@ function mayBeLiveCopy(
   const { group, hardState, note } = noted;
   if (lossOf(noted) === null) return true;
   if (!hasWal(log.directory) || (hardState.term > 0 && lastTermOf(noted) > hardState.term)) return false;
-  // Compatibility (0.6.0): without a note, only the host's record can show that voters have joined since.
+  // Format (0.6.0): a directory has no notes, so only the host's record can show that voters have joined since.
   if (note === null) return (checked.recordedPeers ?? 0) < 2;
   return note.partner === id && note.floor === null && isCopiedAcknowledgement(log.directory, log.owner, group);
 }

@@ -81,10 +81,7 @@ export class Records {
     return new Records(revision, byName, bytes);
   }
 
-  /**
-   * The contribution to the state hash. Compatibility (0.1.0): empty until the first record, so that all nodes compute
-   * the same hash.
-   */
+  /** The contribution to the state hash. Format (0.1.0): a store without records contributes nothing, and keeps its hash. */
   hashNumbers(): readonly number[] {
     return this.revision === 0 ? [] : [this.revision, (this.checksum ??= crc32(this.encode()))];
   }

@@ -135,10 +135,7 @@ export class RevisionTimes {
     return isValid;
   }
 
-  /**
-   * The contribution to the state hash. Compatibility (0.2.0): empty without marks, so that all nodes compute the same
-   * hash.
-   */
+  /** The contribution to the state hash. Format (0.2.0): a store without marks contributes nothing, and keeps its hash. */
   hashNumbers(): readonly number[] {
     return this.length === 0 ? [] : [this.length, ...this.hash.numbers()];
   }

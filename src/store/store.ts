@@ -414,7 +414,7 @@ export class Store implements KeyValueStore {
     };
   }
 
-  /** Compatibility (0.3.0): allows segments only once the cluster can no longer be rolled back (rule V5). */
+  /** Format (0.3.0): a directory has no segments until its log reaches level 7 (rule V5). */
   onLevel(level: number): void {
     if (level >= featureLevels.segments) this.storage?.segments.enable();
   }

@@ -20,7 +20,7 @@ export class StoreFiles implements MachineFiles {
     this.reclaimer = new Reclaimer(state.keys.versions, large);
   }
 
-  /** Null if no value is large. Compatibility (0.3.0): also null while segments are not allowed. */
+  /** Null if no value is large. Format (0.3.0): also null below level 7, where a snapshot holds all values. */
   checkpoint(appliedIndex: Index): ImageSource | null {
     const { count, storage } = this.large;
     this.hasPlainSnapshot = count > 0 && !storage.segments.isEnabled;

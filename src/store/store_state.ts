@@ -50,8 +50,7 @@ export class StoreState {
     const compacted = this.keys.compactedKeys.hashNumbers();
     return () => {
       const stored = Object.values(storedSettings(settings)).map(Number);
-      // Compatibility (0.1.0): state of later levels is omitted while it is empty, so that all nodes compute the same
-      // hash.
+      // Format (0.1.0): the state of later levels is omitted while it is empty, so that a store keeps its hash.
       const agreed =
         level === 0 ? [] : [level, ...rules.hashNumbers(), ...spaces.hashNumbers(), ...records.hashNumbers()];
       return keys.with([...stored, ...sessions, ...leases, ...agreed, ...aliases, ...compacted, ...times]).digest();

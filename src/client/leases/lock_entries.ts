@@ -46,7 +46,7 @@ export interface LockState {
   /** The name of the lock. */
   readonly name: string;
   /** The maximum number of holders. 1 if no client has recorded it. */
-  readonly holdersMax: number; // Compatibility (0.2.0): its clients do not record it.
+  readonly holdersMax: number; // Format (0.2.0): an entry does not record it.
   /** The clients that hold the lock, in arrival order. */
   readonly holders: readonly LockEntry[];
   /** The clients that wait for the lock, in arrival order. */
@@ -132,7 +132,7 @@ export function lockNameOf(key: string): string | null {
 }
 
 /**
- * The value that describes a client in a queue. Compatibility (0.2.0): clients write only `host` and `pid`, or nothing.
+ * The value that describes a client in a queue. Format (0.2.0): an entry has only `host` and `pid`, or nothing.
  */
 export function ownerValue({ host, pid, user, command, since }: LockOwner, holders: number): string {
   return JSON.stringify({ host, pid, user, command, since, holders });

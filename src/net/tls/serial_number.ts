@@ -6,8 +6,8 @@ export interface Serial {
   /** See {@link normalSerial}. */
   readonly serial: string;
   /**
-   * The two's complement of a negative number, as a certificate encodes it. Compatibility (0.5.0): on Deno, a node stores
-   * and checks only this form.
+   * The two's complement of a negative number, as a certificate encodes it. Format (0.5.0): a revocation that a node on
+   * Deno has stored has only this form.
    */
   readonly complement?: string;
 }

@@ -11,7 +11,10 @@ export interface ScrubPass {
   /** The values, entries and files that the node has repaired during the pass, and those that it could not repair. */
   readonly repaired: number;
   readonly unrepaired: number;
-  /** Whether every read of the log, the segments and the snapshots came from the disk. Null if 0.6.0 or older ran the pass. */
+  /**
+   * Whether every read of the log, the segments and the snapshots came from the disk.
+   * Format (0.6.0): null, because `scrub.json` lacks the field.
+   */
   readonly isProven: boolean | null;
 }
 

@@ -13,7 +13,7 @@ export interface Attribution {
   readonly annotation: Annotation | null;
   /** The author in UTF-8. An annotation follows after {@link annotationMarker}. */
   readonly bytes: Uint8Array;
-  /** What it adds to the state hash. Compatibility (0.4.0): 0 for `noAuthor`, so that all nodes compute the same hash. */
+  /** What it adds to the state hash. Format (0.4.0): 0 for `noAuthor`, so that a store without authors keeps its hash. */
   readonly checksum: number;
   /** The length of the message. Bytes. */
   readonly messageBytes: number;

@@ -1,7 +1,7 @@
 /**
  * Asks the other members of a group for one value or entry, one member after another, so that it is transferred once.
  *
- * Compatibility (0.5.0): a member may hold another key's value from a wrong repair, which matches the checksum. Where that is
+ * Format (0.5.0): a segment may hold another key's value from a wrong repair, which matches the checksum. Where that is
  * possible, a second member that is up must confirm the copy, so that the fault cannot spread to a majority.
  */
 import { assert } from "../../../lib/assert.ts";

@@ -42,8 +42,9 @@ export function supplyCopy(
 }
 
 /**
- * Compatibility (0.5.0): whether exactly one version on any replica has this revision, length and checksum. A replica
- * knows that only while it has all versions of the revision: after it has applied it, and until it compacts past it.
+ * Whether exactly one version on any replica has this revision, length and checksum. A replica knows that only while it
+ * has all versions of the revision: after it has applied it, and until it compacts past it.
+ * Format (0.5.0): otherwise a segment may hold the value of another of these versions, from a wrong repair.
  */
 export function isUnambiguous(
   { group }: Replica,
