@@ -8,13 +8,12 @@ import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { Host } from "../e2e/host.ts";
 import { faketimeVariables } from "../helpers/faketime.ts";
-import { release030, release050 } from "../helpers/released_build.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { firstOutput } from "../helpers/first_output.ts";
 
 const obstacle = missing(["faketime", "unshare", "nsenter", "ip", "etcdctl"], { root: true });
-const samples = join(import.meta.dirname, "..", "released", release030);
+const samples = join(import.meta.dirname, "..", "released", "0.3.0");
 const sample = (name: string): string => readFileSync(join(samples, name), "utf8").trim();
 
 /** The node certificates have expired by then, but not the CA, the client certificates, the leases or the history. */
@@ -105,10 +104,10 @@ describe.skipIf(obstacle !== null)(`data written by version 0.3.0${leftOut(obsta
 });
 
 describe.skipIf(obstacle !== null)(`data written by version 0.5.0${leftOut(obstacle)}`, () => {
-  const stored = (name: string): string => sample(`../${release050}/${name}`);
+  const stored = (name: string): string => sample(`../0.5.0/${name}`);
 
   test("the static cluster and its backup have all keys, values on disk, authors, claims and the lineage", () =>
-    withArchive(`../${release050}/nodes.tar.gz`, async (operator, nodes) => {
+    withArchive(`../0.5.0/nodes.tar.gz`, async (operator, nodes) => {
       const json = async (line: string) => JSON.parse(await operator.ok(`proa ${line} --json`));
       const withoutUndo = ({ revisions }) => revisions.map(({ undo: _, ...revision }) => revision);
       const expectContents = async (): Promise<void> => {
@@ -135,7 +134,7 @@ describe.skipIf(obstacle !== null)(`data written by version 0.5.0${leftOut(obsta
     }));
 
   test("the cluster with its own CA and its encrypted backup keep their authors and their revoked certificates", () =>
-    withArchive(`../${release050}/secure.tar.gz`, async (operator, nodes) => {
+    withArchive(`../0.5.0/secure.tar.gz`, async (operator, nodes) => {
       const json = async (line: string) => JSON.parse(await operator.ok(`proa ${line} --json`));
       const revoked = ["revoked", "revoked-later"]; // in the checkpoints, and in the log
       const expectContents = async (): Promise<void> => {

@@ -190,7 +190,7 @@ test("a restore reads the age of an encrypted manual backup with its identity", 
       readFileSync(join(import.meta.dirname, "../released", release, "identity.txt"), "utf8").match(
         /\b(age1|AGE-)\S+/g,
       );
-    const [[recipient, identity], [, otherIdentity]] = [keysOf("b4409a5a"), keysOf("f19bdd1e")];
+    const [[recipient, identity], [, otherIdentity]] = [keysOf("0.5.0"), keysOf("0.3.0")];
     const saveAll = async (index: number): Promise<void> => {
       const plain = join(directory, store(directory, backupAt(1, { index })));
       // The padding makes the file longer than the part that has the header.
