@@ -1,7 +1,7 @@
 /**
  * Keeps a token that is in use valid on every member. A node sends its extensions to the others, because it may fail. It
  * asks them before it denies an expired token, because it may have missed theirs. It saves what it knows, because all
- * members may restart. The log is not involved, so this works at every feature level and without a leader.
+ * members may restart. The log is not involved, so this works without a leader.
  */
 import { memberIds } from "../../api/cluster_view.ts";
 import { tokenExpiries, tokenExpiriesMax } from "../../api/schema_parts.ts";

@@ -2,11 +2,10 @@
 import { snapshotChunks } from "../../client/backup_download.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { BackupEncoder, type MissingSpace } from "../../storage/mod.ts";
-import { defaultSpace, type Space, featureLevels } from "../../wire/mod.ts";
+import { defaultSpace, type Space } from "../../wire/mod.ts";
 import { type Call, newestRevision, remainingMs, streamGuard } from "../call.ts";
 import { openSnapshot } from "../cluster/snapshots.ts";
 import { nodeTimeoutMs } from "../limits.ts";
-import { groupZero } from "../group.ts";
 import { mark } from "../../lib/simulation.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { spend, weightOf } from "../slices.ts";
@@ -90,9 +89,7 @@ async function openSpace(call: Call, consistency: Consistency): Promise<Readable
   const { node, router, group } = context;
   if (node.hosts(group)) return (await openSnapshot(call, consistency)).stream();
   mark("backup: space fetched from its host");
-  // Compatibility (0.2.0): nodes reject the parameter.
-  const mayEncrypt = node.view(groupZero).level >= featureLevels.encryption;
-  const request = requestOf("GET /v1/snapshot", { query: { consistency, encryption: mayEncrypt ? "none" : null } });
+  const request = requestOf("GET /v1/snapshot", { query: { consistency, encryption: "none" } });
   const { body, error } = await router.forward({
     ...request,
     action: "save a snapshot",

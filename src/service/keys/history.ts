@@ -1,8 +1,5 @@
 /** The history of a key or a range, with the time, the author and the annotation of each revision. */
-import { oldHistoryError } from "../../client/call_errors.ts";
-import { ProaError } from "../../lib/errors.ts";
 import { instantOf, type Moment } from "../../lib/moment.ts";
-import { isUnknownToNode } from "../../lib/released_texts.ts";
 import { pause } from "../../lib/sleep.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import {
@@ -11,22 +8,18 @@ import {
   changeBytes,
   changesResponseBytesMax,
   type ChangesPosition,
-  featureLevels,
   type HistoryFilter,
   type HistoryQuery,
   noAuthor,
   type RangeHistoryQuery,
   readAuthoredHistoryResponse,
-  readHistoryResponse,
   readRangeHistoryResponse,
   secondOf,
   writeAuthoredHistory,
-  writeHistory,
   writeRangeHistory,
   type Annotation,
 } from "../../wire/mod.ts";
 import { type Call, query, remainingMs } from "../call.ts";
-import { groupZero } from "../group.ts";
 import type { Page, Read } from "./keys.ts";
 import { leaderClockAheadMs } from "./leader_clock.ts";
 
@@ -47,8 +40,6 @@ export interface RevisionsPage {
   readonly next: ChangesPosition | null;
 }
 
-const remoteNode = "the node that has the data";
-
 const noFilter: HistoryFilter = { after: 0, afterSecond: 0, author: noAuthor };
 
 /** The last second before `moment`, for the filter of a listing. A duration counts from the cluster's clock. */
@@ -58,29 +49,16 @@ export async function secondBefore(call: Call, moment: Moment, consistency: Cons
 }
 
 /** Reads one page of the versions of a key, newest first. */
-export async function listVersions(
+export function listVersions(
   call: Call,
   { consistency, filter = noFilter, ...page }: Read<HistoryQuery> & { readonly filter?: HistoryFilter },
 ): Promise<Page<AuthoredHistoryResponse>> {
-  const history = { ...page, filter };
-  try {
-    return await query(
-      call,
-      consistency,
-      (writer) => writeAuthoredHistory(writer, history),
-      (response, applied) => ({ ...readAuthoredHistoryResponse(response.copy()), applied }),
-    );
-  } catch (error) {
-    if (!isFromOlderNode(call, error)) throw error;
-    if (filter.after > 0 || filter.afterSecond > 0 || filter.author !== noAuthor)
-      throw oldHistoryError(remoteNode, error);
-    return query(
-      call,
-      consistency,
-      (writer) => writeHistory(writer, history),
-      (response, applied) => ({ ...readHistoryResponse(response.copy()), authors: [], annotations: [], applied }),
-    );
-  }
+  return query(
+    call,
+    consistency,
+    (writer) => writeAuthoredHistory(writer, { ...page, filter }),
+    (response, applied) => ({ ...readAuthoredHistoryResponse(response.copy()), applied }),
+  );
 }
 
 /**
@@ -114,21 +92,11 @@ export async function listRevisions(call: Call, listing: Read<RangeHistoryQuery>
   }
 }
 
-async function readPart(call: Call, listing: Read<RangeHistoryQuery>) {
-  try {
-    return await query(
-      call,
-      listing.consistency,
-      (writer) => writeRangeHistory(writer, listing),
-      (response, applied) => ({ ...readRangeHistoryResponse(response.copy()), applied }),
-    );
-  } catch (error) {
-    throw isFromOlderNode(call, error) ? oldHistoryError(remoteNode, error) : error;
-  }
-}
-
-/** Compatibility (0.4.0): below the feature level, a query may be forwarded to a node that cannot decode it. */
-function isFromOlderNode({ context }: Call, error: unknown): boolean {
-  const isUnreadable = error instanceof ProaError && isUnknownToNode(error);
-  return isUnreadable && context.node.view(groupZero).level < featureLevels.authors;
+function readPart(call: Call, listing: Read<RangeHistoryQuery>) {
+  return query(
+    call,
+    listing.consistency,
+    (writer) => writeRangeHistory(writer, listing),
+    (response, applied) => ({ ...readRangeHistoryResponse(response.copy()), applied }),
+  );
 }

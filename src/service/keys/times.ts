@@ -13,12 +13,11 @@
  */
 import { unreachable } from "../../lib/assert.ts";
 import { durationText } from "../../lib/duration.ts";
-import { type Hint, proa, ProaError } from "../../lib/errors.ts";
+import { type Hint, ProaError } from "../../lib/errors.ts";
 import { instantOf, type Moment, timeText } from "../../lib/moment.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import {
   clockSkewSecondsMax,
-  featureLevels,
   readRevisionAtResponse,
   readSettingsResponse,
   readTimesResponse,
@@ -28,8 +27,7 @@ import {
   writeSettingsQuery,
   writeTimesQuery,
 } from "../../wire/mod.ts";
-import { authorize, awaitApplied, type Call, inDefaultSpace, query } from "../call.ts";
-import { groupZero } from "../group.ts";
+import { type Call, query } from "../call.ts";
 import { leaderClockAheadMs } from "./leader_clock.ts";
 
 /**
@@ -54,15 +52,6 @@ async function revisionAt(call: Call, timeMs: number, consistency: Consistency, 
   const horizon = secondOf(nowMs) + clockSkewSecondsMax;
   const unknown = (reason: string, hint: Hint, revision?: number): ProaError =>
     new ProaError("TIME_UNKNOWN", `Cannot read at ${timeText(1000 * second)}: ${reason}`, { hint, revision });
-  if (!recordsTimes(call)) {
-    await authorize(call, "user");
-    if (consistency !== "stale") await awaitApplied(inDefaultSpace(call));
-    if (!recordsTimes(call))
-      throw unknown(`the cluster records times only from feature level ${featureLevels.time} on`, [
-        "to record them from now on: ",
-        proa`cluster upgrade`,
-      ]);
-  }
   if (second > horizon)
     throw unknown(
       `that time is in the future; the node's clock shows ${timeText(nowMs)}`,
@@ -117,7 +106,6 @@ export async function timesOf(
   revisions: readonly number[],
   consistency: Consistency,
 ): Promise<readonly (number | null)[]> {
-  if (!recordsTimes(call)) return revisions.map(() => null);
   const times: (number | null)[] = [];
   for (let start = 0; start < revisions.length; start += timesPerQueryMax) {
     const part = revisions.slice(start, start + timesPerQueryMax);
@@ -130,9 +118,4 @@ export async function timesOf(
     for (const second of seconds) times.push(second === null ? null : 1000 * second);
   }
   return times;
-}
-
-/** Below this level, a query may be forwarded to a node that cannot decode it. */
-function recordsTimes({ context }: Call): boolean {
-  return context.node.view(groupZero).level >= featureLevels.time;
 }

@@ -1,11 +1,10 @@
 /** The watch operation of all protocols: validates, authorizes and routes one long poll. */
 import type { ProaError } from "../../lib/errors.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
-import { featureLevels, validateQuery, validationError } from "../../wire/mod.ts";
+import { validateQuery, validationError } from "../../wire/mod.ts";
 import { holdMessage, mustConfirmChanges } from "../access/startup_gate.ts";
 import { deny } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
-import { groupZero } from "../group.ts";
 import { failed, type OnOutcome, type WatchPoll } from "../request.ts";
 import { confirmingTurn } from "./turn_confirmation.ts";
 
@@ -49,13 +48,6 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
         const rest =
           passed === 0 || query.kind === "turn" ? query : { ...query, from: { revision: passed + 1, skip: 0 } };
         const current = poll.onIdle === undefined ? poll : { ...poll, query: rest, onIdle };
-        // The level decides which fields the host was asked for, so a poll that outlasts it may lack some.
-        const { level } = node.view(groupZero);
-        const wantsAnnotations = query.kind === "changes" && query.annotations === true;
-        const onRelayed: OnOutcome = (outcome) =>
-          outcome.kind === "done" && wantsAnnotations && node.view(groupZero).level !== level
-            ? start()
-            : onPolled(outcome);
         const onConfirmed: OnOutcome = (outcome) => {
           if (!isCancelled) onPolled(outcome);
         };
@@ -63,7 +55,7 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
           ? spaces
               .contextOf({ name: space, id: group })
               .watches.poll(current, confirmingTurn(context, poll, onConfirmed))
-          : router.poll(group, forHosts(context, current), onRelayed);
+          : router.poll(group, current, onPolled);
       },
     );
   const invalid = validateQuery(query);
@@ -73,15 +65,4 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
     isCancelled = true;
     cancel?.();
   };
-}
-
-/**
- * Compatibility (0.4.0): a host cannot decode a query for authors. Compatibility (0.6.0): nor a query for annotations. Below
- * their feature levels, no revision has them.
- */
-function forHosts({ node }: ServiceContext, poll: WatchPoll): WatchPoll {
-  const { level } = node.view(groupZero);
-  if (level >= featureLevels.annotations || poll.query.kind === "turn") return poll;
-  const authors = poll.query.authors === true && level >= featureLevels.authors;
-  return { ...poll, query: { ...poll.query, authors, annotations: false } };
 }
