@@ -1,15 +1,12 @@
 #!/usr/bin/env node
 /** The entry point on Node.js: the `proa` command of the npm package. */
 import process from "node:process";
-import { ProaError } from "../src/lib/errors.ts";
-import { requireSqlite } from "../src/runtime/node_version.ts";
 
-try {
-  requireSqlite();
-} catch (error) {
-  if (!(error instanceof ProaError)) throw error;
-  process.stderr.write(`proa: error: ${error.message}\nhint: ${error.hint ?? ""}\n`);
-  process.exit(error.exit);
+// npm only warns of `engines`. An older Node.js would fail with a syntax error, or in the middle of a command.
+if (Number.parseInt(process.versions.node) < 26) {
+  process.stderr.write(`proa: error: Cannot run on Node.js ${process.versions.node}\n`);
+  process.stderr.write("hint: install Node.js 26 or newer, or the standalone proa executable\n");
+  process.exit(9); // as for LOCAL_RESOURCE
 }
 const [{ main }, { nodeRuntime }] = await Promise.all([import("./main.ts"), import("../src/runtime/node.ts")]);
 await main(nodeRuntime);

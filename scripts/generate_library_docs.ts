@@ -24,7 +24,7 @@ process.chdir(root); // entry points are globs, which an absolute path could bre
 const app = await Application.bootstrap(
   {
     entryPoints: entryPoints.map(({ source }) => source),
-    tsconfig: "tsconfig.node.json",
+    tsconfig: "tsconfig.package.json",
     skipErrorChecking: true, // `npm run check` checks the types
     cleanOutputDir: false,
     readme: "none",

@@ -5,8 +5,7 @@ import { transformSync } from "esbuild";
 
 const options = {
   loader: "ts",
-  target: "es2022",
-  supported: { "import-attributes": true },
+  target: "node26",
   tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
 };
 

@@ -1,7 +1,4 @@
-/**
- * `proa/client`: the client library without any server code, suitable for bundling. Runs on Bun, Deno and Node.js 20 or
- * newer.
- */
+/** `proa/client`: the client library without any server code, suitable for bundling. Runs on Bun, Deno and Node.js. */
 import process from "node:process";
 import { Client } from "./client/client.ts";
 import type { ConnectOptions } from "./client/calls.ts";

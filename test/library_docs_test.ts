@@ -12,13 +12,6 @@ const examples = [...guide.matchAll(/^```js\n([^]*?)^```$/gm)].map(([, code = ""
 
 test("the examples in the guides print their documented output", () => expectDocumentedOutput(examples), 60_000);
 
-test("no example has a using declaration, which is a syntax error on Node.js 22", () => {
-  const programs = readdirSync(join(root, "examples"))
-    .filter((name) => name.endsWith(".ts"))
-    .map((name) => readFileSync(join(root, "examples", name), "utf8"));
-  expect([...examples, ...programs].filter((code) => /\busing \w+ =/.test(code))).toEqual([]);
-});
-
 test("the page of examples links to every file and folder of examples/", () => {
   const page = readFileSync(join(root, "docs", "guides", "examples.md"), "utf8");
   const paths = readdirSync(join(root, "examples"), { recursive: true, encoding: "utf8" });

@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
-import { nodeVersions } from "./helpers/node_builds.ts";
 import { serverConsumer } from "./long/consumers.ts";
 import { packed, root, sourceOfEntry } from "./long/project.ts";
 
@@ -21,24 +20,18 @@ test("the packed package depends on no other package, and gives Bun the bundled 
   expect(JSON.stringify(packed.exports).match(/"\.\/(?!dist\/npm\/)[^"]*\.[jt]s"/g)).toBe(null);
 });
 
-test("the packed package states the versions of Node.js that run it, but not those that develop it", () => {
-  expect(packed.engines).toEqual(manifestOf(".").engines);
-  expect(packed).not.toHaveProperty("devEngines");
-});
-
-test("every dependency supports the oldest Node.js that loads it", () => {
-  const newer = Object.keys(manifestOf(".").dependencies).filter((name) => {
-    const oldest = name === "commander" ? nodeVersions.oldestNode : nodeVersions.oldestClient;
-    return !Bun.semver.satisfies(oldest, manifestOf(join("node_modules", name)).engines?.node ?? "*");
-  });
+test("every dependency supports the oldest Node.js that the package accepts", () => {
+  const oldest = `${packed.engines.node.replace(">=", "")}.0.0`;
+  const newer = Object.keys(manifestOf(".").dependencies).filter(
+    (name) => !Bun.semver.satisfies(oldest, manifestOf(join("node_modules", name)).engines?.node ?? "*"),
+  );
   expect(newer).toEqual([]);
 });
 
-test("the test of the packed package calls every entry point, on the oldest supported Node.js", () => {
+test("the test of the packed package calls every entry point", () => {
   const called = Object.entries(serverConsumer.imports).filter(([name]) => serverConsumer.body.includes(`${name}.`));
   expect(called.map(([, entry]) => entry)).toEqual(Object.keys(sourceOfEntry));
   expect(manifestOf(".").bin).toBeString(); // one command, which has the name of the package
-  expect(manifestOf(".").engines?.node).toStartWith(`^${nodeVersions.oldestClient.replace(/\d+$/, "")}`);
 });
 
 test("all conditions of an entry point refer to the same source file", () => {

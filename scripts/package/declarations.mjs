@@ -54,9 +54,7 @@ class Modules {
       .map(({ path, file, kept }) => {
         const text = file.statements.map((statement) => textOf(statement, kept)).join("");
         const zod = posix.relative(posix.dirname(path), zodTypes);
-        const portable = withoutBufferArguments(text)
-          .replaceAll('"zod"', `"./${zod}"`)
-          .replace(/(["'])(\.{1,2}\/[^"']+)\.ts\1/g, '"$2.js"');
+        const portable = text.replaceAll('"zod"', `"./${zod}"`).replace(/(["'])(\.{1,2}\/[^"']+)\.ts\1/g, '"$2.js"');
         return [path, `${portable.replace(/^(?: {4})+/gm, (indent) => "\t".repeat(indent.length / 4))}\nexport {};\n`];
       });
   }
@@ -128,13 +126,6 @@ class Modules {
     } else if (ts.isIdentifier(node) && node.parent.name !== node) this.#keepLocal(module, node.text);
     node.forEachChild((child) => this.#keepReferences(module, child));
   }
-}
-
-/** `Uint8Array` has no type argument before TypeScript 5.7. In later versions, the replacements are the same types. */
-function withoutBufferArguments(text) {
-  return text
-    .replaceAll("Uint8Array<ArrayBufferLike>", "Uint8Array")
-    .replaceAll("Uint8Array<ArrayBuffer>", 'ReturnType<Uint8Array["slice"]>');
 }
 
 function textOf(statement, kept) {

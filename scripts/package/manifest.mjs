@@ -18,7 +18,7 @@ export function packedManifest(text) {
   );
   const files = manifest.files.filter((path) => !/^!?src\b/.test(path));
   const scripts = { ...manifest.scripts, prepare: undefined }; // npm would warn of an install script
-  return `${JSON.stringify({ ...manifest, files, scripts, dependencies: undefined, devEngines: undefined }, null, 2)}\n`;
+  return `${JSON.stringify({ ...manifest, files, scripts, dependencies: undefined }, null, 2)}\n`;
 }
 
 export function replaceManifest() {

@@ -10,7 +10,7 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 export const libraryEntries = ["src/mod.ts", "src/connect.ts", "src/raft_library.ts", "src/raft_testing.ts"];
 export const commandEntry = "cli/node.ts";
 
-export const language = { platform: "node", target: "node20.19" };
+export const language = { platform: "node", target: "node26" };
 
 /** Node.js prints the source line of an uncaught exception, so minified lines must be short. */
 export const lineLimit = 120;

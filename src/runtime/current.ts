@@ -1,12 +1,10 @@
 /** Detects the current runtime, for programs that embed proa. The executables select their runtime explicitly. */
 import process from "node:process";
-import { requireSqlite } from "./node_version.ts";
 import type { Runtime } from "./runtime.ts";
 
-/** Loads the adapter for Bun, Deno or Node.js. Throws a `ProaError` if the runtime is too old to run a node. */
+/** Loads the adapter for Bun, Deno or Node.js. */
 export async function currentRuntime(): Promise<Runtime> {
   if ("bun" in process.versions) return (await import("./bun.ts")).bunRuntime;
   if ("deno" in process.versions) return (await import("./deno.ts")).denoRuntime;
-  requireSqlite();
   return (await import("./node.ts")).nodeRuntime;
 }

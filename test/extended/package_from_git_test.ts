@@ -5,22 +5,15 @@ import { join } from "node:path";
 import { run } from "../helpers/run.ts";
 import { installerEnvironment } from "../helpers/child_process.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { expectMainJobToRun } from "../long/main_job.ts";
 import { inProject, npm, obstacleToRegistry, root } from "../long/project.ts";
 
 const obstacle = existsSync(join(root, ".git")) ? await obstacleToRegistry() : "this is not a git clone";
 if (obstacle !== null) console.error(`the npm package is not tested: ${obstacle}`);
 
 test.skipIf(obstacle !== null)(
-  "the npm package installs from git as well",
-  () =>
-    inProject(`git+file://${root}`, async (project) => {
-      const asked = [
-        "--input-type=module",
-        "--eval",
-        'import { connect } from "proa/client"; console.log(typeof connect)',
-      ];
-      expect(await run("node", asked, { cwd: project })).toEqual({ status: 0, stdout: "function\n", stderr: "" });
-    }),
+  "the npm package installs from git, and runs a node, commands and the library on every runtime",
+  () => inProject(`git+file://${root}`, expectMainJobToRun),
   900_000,
 );
 
@@ -39,7 +32,7 @@ test.skipIf(obstacle !== null)(
 );
 
 test.skipIf(obstacle !== null)(
-  "npm pack leaves a clone unchanged, and its tarball installs no other package and runs no script",
+  "npm pack leaves a clone unchanged, and its tarball works on every runtime without another package or a script",
   () =>
     inTempDirectory(async (project) => {
       const clone = join(project, "clone");
@@ -51,6 +44,7 @@ test.skipIf(obstacle !== null)(
       const installed = await npm(["install", "--offline", `./${tarball}`], project);
       expect(installed).toMatchObject({ status: 0, stderr: expect.not.stringContaining("install script") });
       expect(readdirSync(join(project, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["proa"]);
+      await expectMainJobToRun(project);
     }),
   900_000,
 );

@@ -1,30 +1,22 @@
-/**
- * The packed npm package on the oldest supported versions of Node.js: every command and bundle, Jest, the linters
- * and the oldest supported TypeScript.
- */
+/** The packed npm package with every command, every bundler, Jest, the linters and TypeScript. */
 import { expect, test } from "bun:test";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { play, transcripts } from "../e2e/transcript.ts";
-import { nodeBuild, nodeVersions } from "../helpers/node_builds.ts";
 import { run } from "../helpers/run.ts";
-import { leftOut, missing } from "../helpers/tools.ts";
+import { leftOut } from "../helpers/tools.ts";
 import { bundlers, expectBundleToRun } from "../long/bundlers.ts";
 import { clientConsumer, serverConsumer, sourceOf, withConsumerServers } from "../long/consumers.ts";
 import { inProject, modulesIn, obstacleToRegistry, root, withPackedPackage } from "../long/project.ts";
 
-const obstacle = missing(["micromamba"]) ?? (await obstacleToRegistry());
+const obstacle = await obstacleToRegistry();
 
 test.skipIf(obstacle !== null)(
-  `every command runs on Node.js ${nodeVersions.oldestNode}${leftOut(obstacle)}`,
+  `every command runs on Node.js${leftOut(obstacle)}`,
   () =>
     inPackedProject(async (project) => {
-      const node = await nodeBuild(nodeVersions.oldestNode);
       const proa = join(project, "node_modules", ".bin", "proa");
-      for (const name of transcripts) expect(await play(name, [node, proa])).toEqual([]);
-      const saved = join(project, "saved.zst");
-      writeFileSync(saved, Buffer.from("28b52ffd", "hex"));
-      expect((await run(node, [proa, "backup", "info", saved])).stderr).toContain("Node.js 22.15 or newer");
+      for (const name of transcripts) expect(await play(name, ["node", proa])).toEqual([]);
     }),
   1_800_000,
 );
@@ -34,14 +26,12 @@ test.skipIf(obstacle !== null)(
   () =>
     inPackedProject((installed) =>
       withConsumerServers(async (runConsumer) => {
-        const oldestClient = await nodeBuild(nodeVersions.oldestClient);
-        const oldestNode = await nodeBuild(nodeVersions.oldestNode);
         const sources = { bundler: "esbuild", project: null } as const;
         for (const input of [sources, ...bundlers.map((bundler) => ({ bundler, project: installed }))])
           for (const format of ["esm", "cjs"] as const)
             for (const minify of [false, true]) {
-              await expectBundleToRun(clientConsumer, { ...input, format, minify }, [runConsumer, oldestClient]);
-              await expectBundleToRun(serverConsumer, { ...input, format, minify }, [runConsumer, oldestNode]);
+              await expectBundleToRun(clientConsumer, { ...input, format, minify }, runConsumer);
+              await expectBundleToRun(serverConsumer, { ...input, format, minify }, runConsumer);
             }
       }),
     ),
@@ -60,17 +50,16 @@ test.skipIf(obstacle !== null)(
           writeFileSync(join(directory, "package.json"), "{}");
           const modules = modulesIn(join(project, "node_modules", "proa", "dist", "npm", "cjs"));
           const loadAll = `test("loads every module", () => ${JSON.stringify(modules)}.forEach((path) => require(path)));`;
-          for (const [consumer, node, more] of [
-            [clientConsumer, await nodeBuild(nodeVersions.oldestClient), ""],
-            [serverConsumer, await nodeBuild(nodeVersions.oldestNode), loadAll],
-            [serverConsumer, "node", loadAll],
+          for (const [consumer, more] of [
+            [clientConsumer, ""],
+            [serverConsumer, loadAll],
           ] as const) {
             writeFileSync(
               join(directory, "proa.test.js"),
               `${sourceOf(consumer, "cjs")}test("runs", main, 300_000);\n${more}`,
             );
             const jest = join(project, "node_modules", "jest", "bin", "jest.js");
-            const { status, stderr } = await runConsumer(node, [jest], directory);
+            const { status, stderr } = await runConsumer([jest], directory);
             expect(stderr).toMatch(/^Tests: +(\d) passed, \1 total$/m);
             expect(status).toBe(0);
           }
@@ -85,23 +74,24 @@ test.skipIf(obstacle !== null)(
   () =>
     inPackedProject(
       async (project, packed) => {
-        for (const [name, flag] of [
+        for (const [name, ...flags] of [
           ["publint", "--strict"],
-          ["attw", "--no-definitely-typed"],
+          ["attw", "--no-definitely-typed", "--profile=node16"], // TypeScript has dropped the resolution node10
         ] as const) {
-          const { status, stdout, stderr } = await run(join(project, "node_modules", ".bin", name), [flag, packed], {
-            cwd: project,
-          });
+          const { status, stdout, stderr } = await run(
+            join(project, "node_modules", ".bin", name),
+            [...flags, packed],
+            {
+              cwd: project,
+            },
+          );
           expect(`${name} exited with ${status}\n${stdout}${stderr}`).toStartWith(`${name} exited with 0\n`);
         }
       },
-      ["publint@0.3.25", "@arethetypeswrong/cli@0.18.5"],
+      ["publint@0.3.25", "@arethetypeswrong/cli@0.18.6"],
     ),
   1_800_000,
 );
-
-const installing = readFileSync(join(root, "docs", "start", "installing.md"), "utf8");
-const oldestTypeScript = /TypeScript (\d+\.\d+) or newer/.exec(installing)?.[1];
 
 /** Each expected error shows that a type has not become `any`. */
 const typedProgram = `
@@ -127,25 +117,21 @@ export async function main(): Promise<void> {
 `;
 
 test.skipIf(obstacle !== null)(
-  `TypeScript ${oldestTypeScript}, the oldest that the manual names, compiles against every entry point${leftOut(obstacle)}`,
+  `TypeScript compiles against every entry point${leftOut(obstacle)}`,
   () =>
-    inPackedProject(
-      async (project) => {
-        const compiler = join(project, "node_modules", "typescript", "bin", "tsc");
-        expect((await run("node", [compiler, "--version"])).stdout).toStartWith(`Version ${oldestTypeScript}.`);
-        for (const file of ["typed.mts", "typed.cts"]) writeFileSync(join(project, file), typedProgram);
-        for (const settings of [
-          "--module node16 typed.mts typed.cts",
-          "--module esnext --moduleResolution bundler typed.mts",
-          "--module commonjs --moduleResolution node10 typed.cts",
-        ]) {
-          const flags = `--strict --noEmit --target es2022 --lib es2022 --skipLibCheck false ${settings}`.split(" ");
-          const compiled = await run("node", [compiler, ...flags], { cwd: project });
-          expect(compiled, settings).toEqual({ status: 0, stdout: "", stderr: "" });
-        }
-      },
-      [`typescript@~${oldestTypeScript}.0`],
-    ),
+    inPackedProject(async (project) => {
+      const compiler = join(root, "node_modules", "@typescript", "native", "bin", "tsc");
+      for (const file of ["typed.mts", "typed.cts"]) writeFileSync(join(project, file), typedProgram);
+      for (const settings of [
+        "--module nodenext typed.mts typed.cts",
+        "--module esnext --moduleResolution bundler typed.mts",
+      ]) {
+        const flags =
+          `--strict --noEmit --target es2022 --lib es2022 --types node --skipLibCheck false ${settings}`.split(" ");
+        const compiled = await run("node", [compiler, ...flags], { cwd: project });
+        expect(compiled, settings).toEqual({ status: 0, stdout: "", stderr: "" });
+      }
+    }),
   1_800_000,
 );
 

@@ -21,7 +21,7 @@ async function closeClient(): Promise<void> {
 }
 
 async function stopReplicas(): Promise<void> {
-  const { patient, withReplicas } = await import("../raft_app/replicas.ts"); // needs a newer Node.js than the client
+  const { patient, withReplicas } = await import("../raft_app/replicas.ts"); // only this case loads a node
   await withReplicas(3, async (start) => {
     const replicas = await Promise.all([start(1), start(2)]);
     await replicas[0].propose("a", patient);

@@ -1,11 +1,10 @@
-/** The sources on other versions of Bun than the pinned one. */
+/** The sources under the changes that a later version of Bun may bring. */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { acceptedSettings, testedBunVersion } from "../../src/runtime/bun_settings.ts";
 import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
-import { npmTools } from "../helpers/npm_tools.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { linuxTest } from "../helpers/tools.ts";
@@ -22,14 +21,6 @@ test("engine settings that would keep Bun from starting are left out", () => {
   const rejected = { BUN_JSC_removedOption: "1", BUN_JSC_useJIT: "a value of another type" };
   expect(acceptedSettings(known)).toEqual(known);
   expect(acceptedSettings({ BUN_JSC_anotherRemovedOption: "1", ...known, ...rejected })).toEqual(known);
-});
-
-linuxTest("a node, a command and the library run on the oldest Bun of the manual", async () => {
-  const platform = `bun-linux-${process.arch === "arm64" ? "aarch64" : "x64"}`;
-  const bun = join(await npmTools(), "node_modules", "@oven", platform, "bin", "bun");
-  const version = (await run(bun, ["--version"])).stdout.trim();
-  expect(readFileSync(join(root, "docs", "start", "installing.md"), "utf8")).toContain(`| ${version} |`);
-  await expectSourcesToRun([bun]);
 });
 
 linuxTest("a node, a command and the library run without the unstable functions of Bun", () =>

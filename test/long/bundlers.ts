@@ -10,7 +10,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { type Consumer, type ModuleFormat, type RunConsumer, sourceOf } from "./consumers.ts";
 import { root, sourceOfEntry } from "./project.ts";
 
-export const bundlers = ["esbuild", "rollup", "vite7", "vite8", "webpack"] as const;
+export const bundlers = ["esbuild", "rollup", "vite", "webpack"] as const;
 
 export type Bundling = { readonly format: ModuleFormat; readonly minify: boolean } & (
   | { readonly bundler: (typeof bundlers)[number]; readonly project: string }
@@ -19,18 +19,14 @@ export type Bundling = { readonly format: ModuleFormat; readonly minify: boolean
 );
 
 /** Bundles without any workaround, and runs the bundle in a directory that has no packages. */
-export function expectBundleToRun(
-  consumer: Consumer,
-  bundling: Bundling,
-  [runConsumer, node]: readonly [RunConsumer, string],
-): Promise<void> {
+export function expectBundleToRun(consumer: Consumer, bundling: Bundling, runConsumer: RunConsumer): Promise<void> {
   return inTempDirectory(async (directory) => {
     const output = join(directory, bundling.format === "esm" ? "bundle.mjs" : "bundle.cjs");
     const warnings =
       bundling.bundler === "esbuild"
         ? await bundleWithEsbuild(consumer, output, bundling)
         : await bundleWithTool(consumer, output, bundling);
-    const finished = await runConsumer(node, [output], directory);
+    const finished = await runConsumer([output], directory);
     expect({ warnings, ...finished }, JSON.stringify(bundling)).toEqual({
       warnings: "",
       status: 0,
@@ -48,7 +44,7 @@ async function bundleWithEsbuild(
 ): Promise<string> {
   const { warnings } = await build({
     stdin: { contents: programOf(consumer, format), resolveDir: project ?? root },
-    ...(project === null && { plugins: [sourceEntries], target: "node20.19" }), // the sources have `using`
+    ...(project === null && { plugins: [sourceEntries] }),
     ...{ bundle: true, platform: "node", format, minify, outfile, logLevel: "silent" },
   });
   return warnings.map(({ text }) => text).join("\n");
@@ -68,7 +64,7 @@ async function bundleWithTool(
 ): Promise<string> {
   const directory = mkdtempSync(join(bundling.project, "program-"));
   try {
-    const format = bundling.bundler.startsWith("vite") ? "esm" : bundling.format; // Vite expects ES modules as sources
+    const format = bundling.bundler === "vite" ? "esm" : bundling.format; // Vite expects ES modules as sources
     const input = join(directory, format === "esm" ? "program.mjs" : "program.cjs");
     writeFileSync(input, programOf(consumer, format));
     const script = join(await npmTools(), "bundle.mjs");

@@ -105,7 +105,7 @@ async function main() {${body}
 }
 
 /** Runs Node.js with the environment that a consumer expects. */
-export type RunConsumer = (node: string, args: readonly string[], cwd?: string) => ReturnType<typeof run>;
+export type RunConsumer = (args: readonly string[], cwd?: string) => ReturnType<typeof run>;
 
 /** The public key of test/released/level_5/identity.txt. */
 const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
@@ -130,7 +130,7 @@ export function withConsumerServers(use: (runConsumer: RunConsumer) => Promise<v
     const credentials = join(directory, "credentials");
     writeFileSync(credentials, "[default]\naws_access_key_id = id\naws_secret_access_key = secret\n");
     await withS3Mock(({ endpoint }) =>
-      use(async (node, args, cwd = directory) => {
+      use(async (args, cwd = directory) => {
         const data = mkdtempSync(join(directory, "data-"));
         const given = {
           ...{ plain: plain.service, secure: secure.service, nodeCert, clientCert, recipient, data },
@@ -138,7 +138,7 @@ export function withConsumerServers(use: (runConsumer: RunConsumer) => Promise<v
           bucket: `s3://backups${data}?endpoint=${endpoint}`,
         };
         const env = { AWS_SHARED_CREDENTIALS_FILE: credentials, TMPDIR: data, GIVEN: JSON.stringify(given) };
-        return run(node, args, { cwd, env });
+        return run("node", args, { cwd, env });
       }),
     );
   });

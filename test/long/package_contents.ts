@@ -8,7 +8,6 @@ import { root, sourceOfEntry } from "./project.ts";
 
 interface Installed {
   readonly project: string;
-  readonly nodes: { readonly oldestClient: string };
 }
 
 const mebibyte = 1024 * 1024;
@@ -72,7 +71,7 @@ export async function expectNoContinuedStrings({ project }: Installed): Promise<
 }
 
 /** Stack traces and the console show these names. */
-export async function expectReadableNames({ project, nodes }: Installed): Promise<void> {
+export async function expectReadableNames({ project }: Installed): Promise<void> {
   const program = `
     for (const entry of ${JSON.stringify(Object.keys(sourceOfEntry))}) {
       for (const [name, value] of Object.entries(require(entry)))
@@ -80,7 +79,7 @@ export async function expectReadableNames({ project, nodes }: Installed): Promis
     }
     assert.throws(() => require("proa").connect({ endpoints: 1 }), { stack: /at new Client .*\\n +at .*connect / });`;
   for (const flags of [[], ["--no-experimental-require-module"]]) {
-    const finished = await run(nodes.oldestClient, [...flags, "--eval", program], { cwd: project });
+    const finished = await run("node", [...flags, "--eval", program], { cwd: project });
     expect(finished).toEqual({ status: 0, stdout: "", stderr: "" });
   }
 }

@@ -56,7 +56,7 @@ export async function inProject(
   const project = mkdtempSync(join(tmpdir(), "proa-project-"));
   try {
     writeFileSync(join(project, "package.json"), '{ "private": true, "type": "module" }');
-    expect(await npm(["install", ...quiet, source, "@types/node@20", ...others], project)).toMatchObject({ status: 0 });
+    expect(await npm(["install", ...quiet, source, "@types/node@26", ...others], project)).toMatchObject({ status: 0 });
     await use(project);
   } finally {
     rmSync(project, { recursive: true, force: true });
@@ -71,6 +71,7 @@ export function inLinkedProject(use: (project: string) => Promise<void>): Promis
   return inTempDirectory(async (project) => {
     const modules = join(project, "node_modules");
     await layOutPackage(join(modules, "proa"));
+    writeFileSync(join(project, "package.json"), JSON.stringify({ dependencies: { proa: packed.version } })); // for Deno
     mkdirSync(join(modules, ".bin"));
     symlinkSync(join(modules, "proa", packed.bin), join(modules, ".bin", "proa"));
     await use(project);

@@ -8,12 +8,7 @@ import { basename, dirname, extname } from "node:path";
 const { bundler, input, output, format, minify } = JSON.parse(process.argv[2]);
 const fileNames = { entryFileNames: basename(output), chunkFileNames: `[name]-[hash]${extname(output)}` };
 
-const bundlers = {
-  rollup: withRollup,
-  vite7: async () => withVite(await import("vite7"), "rollupOptions"),
-  vite8: async () => withVite(await import("vite8"), "rolldownOptions"),
-  webpack: withWebpack,
-};
+const bundlers = { rollup: withRollup, vite: withVite, webpack: withWebpack };
 await bundlers[bundler]();
 
 async function withRollup() {
@@ -25,7 +20,8 @@ async function withRollup() {
   await bundle.write({ dir: dirname(output), format, ...fileNames, plugins: minify ? [terser()] : [] });
 }
 
-async function withVite({ build }, bundlerOptions) {
+async function withVite() {
+  const { build } = await import("vite");
   await build({
     root: dirname(input),
     configFile: false,
@@ -36,7 +32,7 @@ async function withVite({ build }, bundlerOptions) {
       outDir: dirname(output),
       emptyOutDir: false,
       minify,
-      [bundlerOptions]: { output: { format, ...fileNames }, onwarn },
+      rolldownOptions: { output: { format, ...fileNames }, onwarn },
     },
   });
 }
@@ -51,7 +47,7 @@ async function withWebpack() {
   const isModule = format === "esm";
   const compiler = webpack({
     mode: "production",
-    target: "node20.19",
+    target: "node",
     context: dirname(input),
     entry: input,
     output: { path: dirname(output), filename: basename(output), module: isModule },
