@@ -138,8 +138,8 @@ class Patience {
 }
 
 /**
- * The exit of Node.js waits for every thread, so the process replaces itself with one that only exits. Before Node.js
- * 22.15, and on Windows, it can only kill itself.
+ * The exit of Node.js waits for every thread, so the process replaces itself with one that only exits. On Windows, it can
+ * only kill itself.
  */
 function abandon(thread: IoThread): void {
   const isFirst = abandoned.size === 0;

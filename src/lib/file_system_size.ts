@@ -6,7 +6,7 @@ interface BlockCounts {
   readonly bavail: number;
   readonly blocks: number;
   readonly bsize: number;
-  readonly frsize?: number;
+  readonly frsize: number;
 }
 
 export interface FileSystemSize {
@@ -14,9 +14,9 @@ export interface FileSystemSize {
   readonly size: number;
 }
 
-/** Bytes. Blocks are counted in `frsize`, which differs from `bsize` on virtiofs, and which Node.js 22 does not report. */
+/** Bytes. Blocks are counted in `frsize`, which differs from `bsize` on virtiofs. */
 export function fileSystemSize({ bavail, blocks, bsize, frsize }: BlockCounts, freeBlocks = bavail): FileSystemSize {
-  const unit = frsize === undefined || frsize === 0 ? bsize : frsize;
+  const unit = frsize === 0 ? bsize : frsize;
   return { available: freeBlocks * unit, size: blocks * unit };
 }
 

@@ -3,9 +3,6 @@
 /** Below this size, garbage collection is cheaper than the call. Bytes. */
 const releasedBytesMin = 16 * 1024;
 
-/** Node.js 20 lacks `transfer`, but it runs only clients. */
-const canTransfer = "transfer" in ArrayBuffer.prototype;
-
 /**
  * Frees a large buffer that will not be read again; `bytes` and all other views of it become empty. Does nothing if
  * `bytes` covers only part of its buffer. Blocks of a hundred kilobytes, allocated a thousand times a second, can then
@@ -15,5 +12,5 @@ const canTransfer = "transfer" in ArrayBuffer.prototype;
 export function release(bytes: Uint8Array | Int32Array): void {
   const { buffer } = bytes;
   if (buffer.byteLength < releasedBytesMin || bytes.byteLength < buffer.byteLength) return;
-  if (canTransfer && buffer instanceof ArrayBuffer) buffer.transfer(0);
+  if (buffer instanceof ArrayBuffer) buffer.transfer(0);
 }

@@ -59,7 +59,7 @@ export async function withPlainFile<T>(source: BackupSource, work: (file: Random
       const unpacked = await (
         format === "age"
           ? copyOf(source, decrypt(packed, identities, name))
-          : copyOf(source, packed, format === "gzip" ? zlib.createGunzip() : zstdDecompressor(name))
+          : copyOf(source, packed, format === "gzip" ? zlib.createGunzip() : zlib.createZstdDecompress())
       ).finally(() => packed.destroy());
       file.close();
       file = unpacked;
@@ -120,15 +120,6 @@ async function copyOf(
     copy?.close();
     throw toProaError(error, name, scratch);
   }
-}
-
-function zstdDecompressor(name: string): Transform {
-  const { createZstdDecompress } = zlib as { createZstdDecompress?: () => Transform };
-  if (createZstdDecompress !== undefined) return createZstdDecompress();
-  const reason = `it is compressed with zstd, which Node.js ${process.versions.node} does not support`;
-  throw new ProaError("USAGE", `Cannot use ${name}: ${reason}`, {
-    hint: "unpack it with zstd -d, or use Node.js 22.15 or newer",
-  });
 }
 
 function toProaError(error: unknown, path: string, scratch: string): unknown {

@@ -10,25 +10,11 @@ export function openNodeSqlite(path: string): SqliteDatabase {
   return new NodeDatabase(path);
 }
 
-let loaded: typeof DatabaseSync | null = null;
-
-/** Loads SQLite and suppresses Node.js's experimental warning. The parts used here are tested on each version. */
-function databaseClass(): typeof DatabaseSync {
-  if (loaded !== null) return loaded;
-  const warn = Object.getOwnPropertyDescriptor(process, "emitWarning");
-  process.emitWarning = () => undefined;
-  try {
-    return (loaded = process.getBuiltinModule("node:sqlite").DatabaseSync);
-  } finally {
-    if (warn !== undefined) Object.defineProperty(process, "emitWarning", warn);
-  }
-}
-
 class NodeDatabase implements SqliteDatabase {
   private readonly database: DatabaseSync;
 
   constructor(path: string) {
-    const Database = databaseClass();
+    const { DatabaseSync: Database } = process.getBuiltinModule("node:sqlite"); // most commands need no database
     this.database = translateErrors(() => new Database(path));
   }
 
@@ -49,7 +35,7 @@ class NodeStatement implements SqliteStatement {
   constructor(private readonly statement: StatementSync) {}
 
   run(...parameters: readonly SqliteParameter[]): void {
-    translateErrors(() => this.statement.run(...parameters.map(bindable)));
+    translateErrors(() => this.statement.run(...parameters));
   }
 
   get(...parameters: readonly SqliteParameter[]): SqliteRow | null {
@@ -60,13 +46,6 @@ class NodeStatement implements SqliteStatement {
   all(...parameters: readonly SqliteParameter[]): readonly SqliteRow[] {
     return translateErrors(() => this.statement.all(...parameters)).map(copyRow);
   }
-}
-
-const emptyBlob = new Uint8Array(1).subarray(0, 0);
-
-/** Node.js binds an empty array that has no backing memory as NULL. */
-function bindable(parameter: SqliteParameter): SqliteParameter {
-  return parameter instanceof Uint8Array && parameter.length === 0 ? emptyBlob : parameter;
 }
 
 /** Runs `operation` and translates SQLite errors to `SqliteError`. Any other error is a bug and propagates. */

@@ -1,6 +1,6 @@
 /**
- * The client WebSocket on Node.js, based on the `ws` package. Node.js 20 has no WebSocket, and that of later versions
- * rejects the ports that browsers block. The package is loaded on the first connection.
+ * The client WebSocket on Node.js, based on the `ws` package. The built-in WebSocket rejects the ports that browsers
+ * block. The package is loaded on the first connection.
  */
 import type { ConnectionOptions } from "node:tls";
 import type { WebSocket } from "ws";

@@ -18,9 +18,8 @@ const flagSchema = {
 };
 
 async function stored(client: Client, prefix = "app/"): Promise<Record<string, string>> {
-  const entries = []; // Node.js 20 lacks Array.fromAsync
-  for await (const { keyText, text } of client.scan({ prefix })) entries.push([keyText.slice(prefix.length), text]);
-  return Object.fromEntries(entries);
+  const entries = await Array.fromAsync(client.scan({ prefix }));
+  return Object.fromEntries(entries.map(({ keyText, text }) => [keyText.slice(prefix.length), text]));
 }
 
 function numbered(count: number, value: string): Record<string, string> {

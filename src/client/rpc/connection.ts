@@ -25,7 +25,7 @@ import { type Platform, type ClientSocket, systemPlatform } from "../../runtime/
 import { requestOf } from "../../api/build_request.ts";
 import { unpin } from "../../lib/pinned_endpoint.ts";
 
-/** The `readyState` of a WebSocket that can send: Node.js 20 has no `WebSocket.OPEN`. */
+/** The `readyState` of a WebSocket that can send. On Node.js, reading `WebSocket.OPEN` would load all of `fetch`. */
 const openState = 1;
 
 /** How a request on a connection can end. */

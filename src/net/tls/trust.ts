@@ -19,12 +19,6 @@ const bundles = [
 ];
 const directories = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 
-/** Node.js 20 has no `getCACertificates`. */
-interface RuntimeStore {
-  readonly rootCertificates: readonly string[];
-  readonly getCACertificates?: (kind: "default" | "system") => readonly string[];
-}
-
 /** Trusts exactly the certificates in `ca`. */
 export function trustOnly(ca: string): ClientMaterial {
   return { ca, allowPartialTrustChain: true };
@@ -44,7 +38,7 @@ export function systemCaCertificates(): string | null {
   // Deno has its own switch for the system's CAs. A list from here would drop the CAs of `deno run --cert`.
   if ("Deno" in globalThis) return null;
   // Loaded here, because every client imports this file and most do not use TLS.
-  const store: RuntimeStore = process.getBuiltinModule("node:tls");
+  const { getCACertificates } = process.getBuiltinModule("node:tls");
   const { SSL_CERT_FILE: file = "", SSL_CERT_DIR: list = "", NODE_EXTRA_CA_CERTS = "" } = process.env;
   const files = [
     file === "" ? (bundles.find((path) => existsSync(path)) ?? "") : file,
@@ -52,8 +46,8 @@ export function systemCaCertificates(): string | null {
     NODE_EXTRA_CA_CERTS,
   ].filter((path) => path !== "");
   const hasKeychain = process.platform === "darwin" || process.platform === "win32";
-  const keychain = hasKeychain ? (store.getCACertificates?.("system") ?? []) : [];
-  const builtIn = certificatesIn(store.getCACertificates?.("default") ?? store.rootCertificates);
+  const keychain = hasKeychain ? getCACertificates("system") : [];
+  const builtIn = certificatesIn(getCACertificates("default"));
   const added = [...certificatesIn([...files.map(textOf), ...keychain])].filter((base64) => !builtIn.has(base64));
   return [...builtIn, ...added.filter(isCertificate)].map((base64) => pemOf({ label: "CERTIFICATE", base64 })).join("");
 }

@@ -193,7 +193,7 @@ test("the memory limit is the lowest limit on the cgroup path", () =>
 test("a file system's blocks are counted in its fragment size", () => {
   const stats = { bavail: 1, blocks: 3, bsize: 1 << 20 };
   expect(fileSystemSize({ ...stats, frsize: 4096 })).toEqual({ available: 4096, size: 3 * 4096 });
-  expect(fileSystemSize(stats).available).toBe(1 << 20);
+  expect(fileSystemSize({ ...stats, frsize: 0 }).available).toBe(1 << 20);
 });
 
 test("quarantine.json of version 0.2.0 is read, and a corrupt file still quarantines the node", () =>
