@@ -25,6 +25,7 @@ import { coversAllSpaces } from "../src/lib/connected_command.ts";
 import type { Authentication } from "../src/client/credentials.ts";
 import { misplacedSecrets } from "./parser/misplaced_secrets.ts";
 import { secretsIn } from "../src/lib/secrets.ts";
+import { firstError } from "../src/lib/system_errors.ts";
 
 /** Runs the command line of this process and ends it; never returns. */
 export async function main(runtime: Runtime): Promise<never> {
@@ -38,7 +39,7 @@ export async function main(runtime: Runtime): Promise<never> {
   let invocation: Invocation | undefined;
   const fail = (error: unknown): never => {
     const secrets = invocation?.kind === "run" ? misplacedSecrets(invocation, env) : [];
-    const report = errorReport(errorWithout(error, secrets), wantsJson());
+    const report = errorReport(errorWithout(firstError(error), secrets), wantsJson());
     err(report.text);
     process.exit(report.exit);
   };

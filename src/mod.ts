@@ -1,9 +1,10 @@
 /**
  * proa as a library: {@link connect} creates a client, and {@link startNode} runs a node in this process. Both work on
- * Bun, Deno and Node.js; a node requires Node.js 22.13 or newer. See docs/guides/library.md for examples, and
- * docs/internals/architecture.md for the source layout.
+ * Bun, Deno and Node.js. See docs/guides/library.md for examples, and docs/internals/architecture.md for the source
+ * layout.
  */
 import { silentLogger } from "./lib/logger.ts";
+import { firstError } from "./lib/system_errors.ts";
 import { currentRuntime } from "./runtime/current.ts";
 import type { NodeOptions } from "./server/node_options.ts";
 import { failWithoutSecretsOf } from "./server/secret_options.ts";
@@ -48,6 +49,9 @@ async function start(options: NodeOptions): Promise<NodeHandle> {
   const runtime = await currentRuntime();
   const { self, running } = await startStoreNode(await startOptionsOf(options), { runtime, logger });
   let stopped: Promise<void> | null = null;
-  const stop = (): Promise<void> => (stopped ??= running.disposeAsync());
+  const stop = (): Promise<void> =>
+    (stopped ??= running.disposeAsync().catch((error: unknown) => {
+      throw firstError(error);
+    }));
   return { ...self, stop, [Symbol.asyncDispose]: stop };
 }

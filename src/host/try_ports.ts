@@ -5,7 +5,6 @@
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
-import { Disposals } from "../lib/disposals.ts";
 import { isWildcard } from "../lib/hosts.ts";
 import { hasCode } from "../lib/system_errors.ts";
 
@@ -24,17 +23,16 @@ const refusalWait = { ticks: 20, tickMs: 10 } as const;
  * Calls `onError`, which may throw, with each error that listeners on all of `addresses` would get. Listens only where
  * the result is otherwise unclear. Addresses that overlap are held together, so that the system decides.
  */
-export function tryPorts(
+export async function tryPorts(
   addresses: readonly Address[],
   onError: (error: unknown, address: Address) => void,
 ): Promise<void> {
-  return Disposals.during(async (held) => {
-    for (const [at, address] of addresses.entries()) {
-      const rivals = addresses.filter(({ port }, other) => other !== at && port === address.port);
-      if (address.port === 0 || (await isSurelyFree(address, rivals))) continue;
-      await hold(address, held).catch((error: unknown) => onError(error, address));
-    }
-  });
+  await using held = new AsyncDisposableStack();
+  for (const [at, address] of addresses.entries()) {
+    const rivals = addresses.filter(({ port }, other) => other !== at && port === address.port);
+    if (address.port === 0 || (await isSurelyFree(address, rivals))) continue;
+    await hold(address, held).catch((error: unknown) => onError(error, address));
+  }
 }
 
 /** `rivals` are the other addresses with the same port. */
@@ -90,7 +88,7 @@ function outcomeOf(socket: Socket): Promise<"accepted" | "refused" | "unknown"> 
 }
 
 /** Listens, which reports the same error as the real listener. */
-async function hold({ host, port }: Address, held: Disposals): Promise<void> {
+async function hold({ host, port }: Address, held: AsyncDisposableStack): Promise<void> {
   const server = createServer((socket) => socket.destroy());
   await once(server.listen({ host, port, exclusive: true }), "listening");
   held.defer(() => new Promise((resolve) => server.close(() => resolve())));

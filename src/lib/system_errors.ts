@@ -6,6 +6,11 @@ export function isError(value: unknown): value is Error {
   return value instanceof Error || /^\[object (Error|DOMException)\]$/.test(Object.prototype.toString.call(value));
 }
 
+/** The failure that came first. `using` and `AsyncDisposableStack` wrap it once for each cleanup that also fails. */
+export function firstError(error: unknown): unknown {
+  return error instanceof SuppressedError ? firstError(error.suppressed) : error;
+}
+
 /** The code of a system error; null for anything else, including a `ProaError`. */
 export function errorCode(error: unknown): string | null {
   if (error instanceof ProaError) return null;

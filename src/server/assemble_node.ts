@@ -2,7 +2,6 @@
  * Connects the parts of a node of the store, and fixes the order in which they stop. The executable, the warm-up and the
  * simulator all assemble their nodes here, and differ only in the disk, sockets and clock that they pass in.
  */
-import type { Disposals } from "../lib/disposals.ts";
 import type { EtcdServer, EtcdServerOptions } from "../protocols/etcd/mod.ts";
 import type { ServiceContext } from "../service/context.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
@@ -63,7 +62,7 @@ export interface ListeningNode {
  * Disposing of `running` stops the parts in the reverse order of their start: the background tasks, the requests in flight
  * and leadership, the etcd port, the service port, the health monitor, the Raft groups, and the transport.
  */
-export function assembleNode(assembly: Assembly, running: Disposals): AssembledNode {
+export function assembleNode(assembly: Assembly, running: AsyncDisposableStack): AssembledNode {
   const { config, ports, health, founding } = assembly;
   const { clock } = ports;
   const { autoCompaction } = config.limits;
@@ -114,7 +113,7 @@ async function openPorts(
   node: Node,
   { config, logger }: Pick<Assembly, "config"> & Pick<Assembly["ports"], "logger">,
   { etcd: etcdPort, withAddresses, onServicePort, ...options }: ListenOptions,
-  running: Disposals,
+  running: AsyncDisposableStack,
 ): Promise<ListeningNode> {
   const guarded = withFailureBoundary(node);
   const { electionTimeoutMs } = config.limits;

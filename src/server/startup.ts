@@ -39,7 +39,7 @@ import {
   UdpTransport,
 } from "../transport/mod.ts";
 import type { NodeSecurity } from "./secure_node.ts";
-import { Disposals } from "../lib/disposals.ts";
+import { firstError } from "../lib/system_errors.ts";
 import type { Member } from "./member.ts";
 import { addressesOf, formatHostPort, type ServerAddress } from "../api/server_list.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
@@ -117,7 +117,7 @@ export interface NodeParts {
   readonly transport: Transport;
   readonly secure: NodeSecurity | null;
   /** Collects everything that must be closed when the node stops. */
-  readonly running: Disposals;
+  readonly running: AsyncDisposableStack;
 }
 
 export interface AttachedApplication<T> {
@@ -137,16 +137,26 @@ export interface Ports {
   readonly followMember: (server: Server) => Promise<boolean>;
 }
 
+/** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
+export class StartAgain extends Error {}
+
 /**
  * Disposing of `running` stops the node and releases its ports and its directory. If the start fails, throws a
  * `ProaError`, and leaves nothing running.
  */
-export function startServer<T>(
+export async function startServer<T>(
   options: StartOptions,
   environment: NodeEnvironment,
   application: Application<T>,
 ): Promise<StartedServer<T>> {
-  return Disposals.during((running) => start(options, environment, application, running));
+  try {
+    await using running = new AsyncDisposableStack();
+    return await start(options, environment, application, running);
+  } catch (error) {
+    const first = firstError(error);
+    // A node whose cleanup has failed must not start again.
+    throw first instanceof StartAgain && error instanceof SuppressedError ? error.error : first;
+  }
 }
 
 interface StartedServer<T> {
@@ -154,14 +164,14 @@ interface StartedServer<T> {
   readonly self: Server;
   /** The peer port and the service port, as they are bound. */
   readonly ports: readonly number[];
-  readonly running: Disposals;
+  readonly running: AsyncDisposableStack;
 }
 
 async function start<T>(
   options: StartOptions,
   environment: NodeEnvironment,
   application: Application<T>,
-  running: Disposals,
+  running: AsyncDisposableStack,
 ): Promise<StartedServer<T>> {
   const { runtime, logger } = environment;
   const { data } = options;

@@ -3,8 +3,8 @@ import { randomBytes, randomInt } from "node:crypto";
 import { join } from "node:path";
 import type { Node, NodeConfig, NodeService } from "../store/groups/mod.ts";
 import type { NodeEnvironment, NodeSettings, StartOptions } from "./settings.ts";
-import { type AttachedApplication, type NodeParts, type Ports, startServer } from "./startup.ts";
-import { ManagedNode, StartAgain } from "./managed/managed_node.ts";
+import { type AttachedApplication, type NodeParts, type Ports, StartAgain, startServer } from "./startup.ts";
+import { ManagedNode } from "./managed/managed_node.ts";
 import { systemClock, timeOfDay } from "../runtime/system_clock.ts";
 import { seededRandom } from "../lib/random.ts";
 import { Store, ValueCache } from "../store/mod.ts";
@@ -39,7 +39,6 @@ import { memoryLimit } from "../runtime/memory_limit.ts";
 import { threadPoolSize } from "../runtime/thread_pool.ts";
 import { ProaError } from "../lib/errors.ts";
 import { pause, sleep } from "../lib/sleep.ts";
-import type { Disposals } from "../lib/disposals.ts";
 import { RememberedFiles } from "./checks/remembered_files.ts";
 import { throwUncaught } from "../net/http/failure_boundary.ts";
 import { mentionsUsers, readCommitted, storeRules } from "./checks/store_rules.ts";
@@ -256,7 +255,7 @@ async function waitForReplay(node: NodeService): Promise<void> {
  * Throws USAGE if the local log enables users, which anyone could bypass through an open peer port. Call it before the
  * port opens. A node that learns of users later, such as a joining node, ends with the same error as an uncaught exception.
  */
-async function rejectOpenPeerPort(node: NodeService, running: Disposals): Promise<void> {
+async function rejectOpenPeerPort(node: NodeService, running: AsyncDisposableStack): Promise<void> {
   if (!node.status(0).accepts_strangers) return;
   const check = (): void => {
     if (node.rules(0).enabled) throw openPeerPortError(node.id);

@@ -15,7 +15,6 @@ import { errorReport } from "../../cli/output/error_report.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
 import { type Client, connectFromEnv } from "../../src/connect.ts";
 import { membersDirectory } from "../../src/host/state_paths.ts";
-import type { Disposals } from "../../src/lib/disposals.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import { currentRuntime } from "../../src/runtime/current.ts";
 import { memoryLimit } from "../../src/runtime/memory_limit.ts";
@@ -39,7 +38,7 @@ const pollMs = 200;
 const heartbeat = "--heartbeat 300ms";
 
 export class EmbeddedHost extends LocalHost {
-  private running: Disposals | null = null;
+  private running: AsyncDisposableStack | null = null;
   private flags = "";
   private readonly clients: Client[] = [];
 

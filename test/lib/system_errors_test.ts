@@ -1,6 +1,17 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { orNull } from "../../src/lib/system_errors.ts";
+import { firstError, orNull } from "../../src/lib/system_errors.ts";
+
+test("firstError finds the failure that several failed cleanups have wrapped", async () => {
+  const first = new Error("the work failed");
+  const work = async (): Promise<never> => {
+    await using stack = new AsyncDisposableStack();
+    for (const name of ["a", "b"]) stack.defer(() => Promise.reject(new Error(`closing ${name} failed`)));
+    throw first;
+  };
+  expect(await work().catch(firstError)).toBe(first);
+  expect(firstError(first)).toBe(first);
+});
 
 test("orNull hides only the system errors that the caller expects", () => {
   const read = () => readFileSync("there/is/no/such/file");

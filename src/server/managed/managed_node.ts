@@ -25,16 +25,13 @@ import { waitUntilLeading, initializeCluster } from "./initialize.ts";
 import { membersOf } from "../../raft/mod.ts";
 import { addressesOf } from "../../api/server_list.ts";
 import type { NodeSecurity } from "../secure_node.ts";
-import type { NodeParts, PlannedStart } from "../startup.ts";
+import { type NodeParts, type PlannedStart, StartAgain } from "../startup.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { isSameFile } from "../../lib/same_file.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { readCommitted, storedAuthority } from "../checks/store_rules.ts";
 import { rotationLine } from "../../lib/rotation_advice.ts";
 import { forCluster } from "../../lib/connected_command.ts";
-
-/** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
-export class StartAgain extends Error {}
 
 export class ManagedNode {
   certificatePolicy: CertificatePolicy | undefined;

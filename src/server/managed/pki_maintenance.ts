@@ -25,7 +25,6 @@ import { hostCertificateTask } from "./host_certificate.ts";
 import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
 import type { NodeSettings } from "../settings.ts";
 import { isWildcard } from "../../lib/hosts.ts";
-import type { Disposals } from "../../lib/disposals.ts";
 import type { OpenConnections } from "../../net/tls/open_connections.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import type { WatchedFiles } from "../../net/tls/watched_files.ts";
@@ -73,7 +72,7 @@ export class PkiMaintenance {
   }
 
   /** Call it when the node serves. Follows the log until `running` ends, and returns the background tasks. */
-  start(tls: RunningTls, context: ServiceContext, running: Disposals): readonly BackgroundTask[] {
+  start(tls: RunningTls, context: ServiceContext, running: AsyncDisposableStack): readonly BackgroundTask[] {
     // Closes the connections of an ended CA at once. The rotation task repeats a failed attempt, and reports its error.
     running.defer(context.node.onChange(() => void this.followApplied(tls, context).catch(() => undefined)));
     const hostCertificate = hostCertificateTask({

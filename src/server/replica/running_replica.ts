@@ -1,7 +1,7 @@
 /** The promise-based handle of a replica, over the callbacks of its node. */
-import type { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
+import { firstError } from "../../lib/system_errors.ts";
 import { parseServers, addressesOf } from "../../api/server_list.ts";
 import {
   checkOptionNames,
@@ -35,7 +35,7 @@ export class RunningReplica implements Replica {
     private readonly node: MachineNode,
     private readonly admin: ReplicaAdmin,
     private readonly state: StateAccess,
-    private readonly resources: Disposals,
+    private readonly resources: AsyncDisposableStack,
     readonly service: string,
   ) {
     this.id = node.id;
@@ -161,7 +161,7 @@ export class RunningReplica implements Replica {
     for (const end = performance.now() + drainMs; !node.isIdle && performance.now() < end;) await sleep(5);
     if (node.leadership.isLeader && node.status().peers.some(({ active }) => active))
       await new Promise((resolve) => node.transferLeader(null, resolve));
-    await this.resources.disposeAsync().catch((error: unknown) => (this.failure ??= { error }));
+    await this.resources.disposeAsync().catch((error: unknown) => (this.failure ??= { error: firstError(error) }));
     if (this.failure === null) this.ended.resolve(undefined);
     else this.ended.reject(this.failure.error);
   }

@@ -1,7 +1,6 @@
 /** Starts a replica of an application's state machine on the storage, transports and TLS of a store node. */
 import { randomBytes } from "node:crypto";
 import { plainHttp } from "../../client/security.ts";
-import type { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { silentLogger } from "../../lib/logger.ts";
 import { seededRandom } from "../../lib/random.ts";
@@ -69,7 +68,7 @@ function attachMachine(
   { data, allowedHosts = [] }: NodeSettings,
   { config, storage, withNotes, snapshots, transport, secure, running }: NodeParts,
   { runtime, logger }: NodeEnvironment,
-): AttachedApplication<(resources: Disposals) => Replica> {
+): AttachedApplication<(resources: AsyncDisposableStack) => Replica> {
   const { codec = messagePack } = options;
   const machine = createMachine(options.machine);
   running.defer(() => machine.close?.());
@@ -148,7 +147,7 @@ function attachMachine(
       const server = runtime.serve(adminPort.serveOptions);
       running.defer(() => server.stop());
       await server.bound;
-      const handle = (resources: Disposals): Replica => {
+      const handle = (resources: AsyncDisposableStack): Replica => {
         const replica = new RunningReplica(node, admin, state, resources, formatHostPort(self.service));
         node.listeners.add(() => replica.announce());
         void failed.promise.then((error) => replica.fail(error));

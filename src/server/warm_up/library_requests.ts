@@ -2,7 +2,6 @@
 import { RpcConnection } from "../../client/rpc/connection.ts";
 import { plainHttp } from "../../client/security.ts";
 import { written } from "../../lib/byte_writer.ts";
-import type { Disposals } from "../../lib/disposals.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { groupZero } from "../../service/group.ts";
 import { keyBytes, writeGet, writeOnce, writePut } from "../../wire/mod.ts";
@@ -23,7 +22,7 @@ export const valueOf = (number: number): Uint8Array =>
 export function libraryRequests(
   { clock, platform }: ScratchCluster,
   { id, token }: { readonly id: NodeId; readonly token: string | null },
-  running: Disposals,
+  running: AsyncDisposableStack,
 ): readonly ScratchRequest[] {
   const connection = new RpcConnection({
     ...{ platform, timers: clock, connectTimeoutMs: timeoutMs, security: plainHttp },

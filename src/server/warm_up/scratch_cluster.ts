@@ -1,6 +1,5 @@
 /** Three nodes of the real classes that exist only in memory. They share no state with the node of this process. */
 import { written } from "../../lib/byte_writer.ts";
-import type { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { silentLogger as logger } from "../../lib/logger.ts";
 import { seededRandom } from "../../lib/random.ts";
@@ -59,7 +58,7 @@ export class ScratchCluster {
   }
 
   /** Starts the nodes, which stop with `running`. Calls `beforeNode` for each. */
-  async start(running: Disposals, servesEtcd: boolean, beforeNode: () => Promise<void>): Promise<void> {
+  async start(running: AsyncDisposableStack, servesEtcd: boolean, beforeNode: () => Promise<void>): Promise<void> {
     const { platform, network } = this;
     const runtime = { listen: network.listen, serve: (options: ServeOptions) => serveHttp(options, network.listen) };
     const limits = serviceLimitsFor(capacityBytes);

@@ -7,7 +7,7 @@
  * has seen. With several nodes in the process the compiler can assume less, which costs a few percent of the peak
  * throughput.
  */
-import { Disposals } from "../../lib/disposals.ts";
+import { firstError } from "../../lib/system_errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { anySignal } from "../../lib/signals.ts";
 import { pause, unlessAborted } from "../../lib/sleep.ts";
@@ -55,21 +55,21 @@ export async function warmUp(options: WarmUpOptions): Promise<number> {
   let executed = 0;
   try {
     await idle.wait();
-    await Disposals.during(async (running) => {
-      running.defer(clock.at(clock.now() + plan.durationMsMax, () => failure.abort(new Error("the node is busy"))));
-      const requests = await startCluster(new ScratchCluster(clock), options, idle, running);
-      for (let round = 0, number = 0; round < plan.rounds; round++) {
-        for (const send of requests.flatMap((byNode) => byNode[round % byNode.length] ?? [])) {
-          await idle.wait();
-          // Some requests arrive together, as they do under load.
-          const batch = Array.from({ length: round % 8 === 7 ? 3 : 1 }, () => send(number++));
-          executed += (await unlessAborted(Promise.all(batch), signal)).filter(Boolean).length;
-        }
+    await using running = new AsyncDisposableStack();
+    running.defer(clock.at(clock.now() + plan.durationMsMax, () => failure.abort(new Error("the node is busy"))));
+    const requests = await startCluster(new ScratchCluster(clock), options, idle, running);
+    for (let round = 0, number = 0; round < plan.rounds; round++) {
+      for (const send of requests.flatMap((byNode) => byNode[round % byNode.length] ?? [])) {
+        await idle.wait();
+        // Some requests arrive together, as they do under load.
+        const batch = Array.from({ length: round % 8 === 7 ? 3 : 1 }, () => send(number++));
+        executed += (await unlessAborted(Promise.all(batch), signal)).filter(Boolean).length;
       }
-    });
+    }
     options.logger.log("debug", "warm-up finished", { requests: executed });
   } catch (error) {
-    if (!options.signal.aborted) options.logger.log("debug", "warm-up ended early", { reason: String(error) });
+    if (!options.signal.aborted)
+      options.logger.log("debug", "warm-up ended early", { reason: String(firstError(error)) });
   }
   unlink();
   return executed;
@@ -80,7 +80,7 @@ async function startCluster(
   cluster: ScratchCluster,
   { servesEtcd, hasUsers }: WarmUpOptions,
   idle: IdleTime,
-  running: Disposals,
+  running: AsyncDisposableStack,
 ): Promise<readonly (readonly ScratchRequest[])[]> {
   const withUsers = hasUsers();
   await cluster.start(running, servesEtcd, () => idle.wait());

@@ -83,6 +83,24 @@ test("an exception in apply stops the replica, and a corrected state machine rec
     expect(await (await start(1, { machine: () => new Corrected() })).read(0, patient)).toEqual(["crash"]);
   }));
 
+test("a start reports its own failure, and not that of the cleanup after it", () =>
+  withReplicas(1, async (start) => {
+    const replica = await start(1);
+    await replica.propose("a", patient);
+    await replica.snapshot();
+    await replica.stop();
+    class Broken extends Journal {
+      override restore(): never {
+        throw new Error("a bug in restore");
+      }
+      close(): never {
+        throw new Error("a bug in close");
+      }
+    }
+    expect(await errorOf(start(1, { machine: () => new Broken() }))).toContain("a bug in restore");
+    expect(await (await start(1)).read(0, patient)).toEqual(["a"]); // the other cleanups have run
+  }));
+
 test("malformed options are rejected before a data directory is created", () =>
   withReplicas(1, async (start, _list, directory) => {
     const cases: readonly (readonly [object, string])[] = [

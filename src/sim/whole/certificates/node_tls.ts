@@ -3,7 +3,6 @@
  * `PkiMaintenance` and `CertificatePolicy` decide what it presents, whom it accepts, and which connections it closes.
  */
 import { assert, AssertionError } from "../../../lib/assert.ts";
-import type { Disposals } from "../../../lib/disposals.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import type { ClientConnection } from "../../../net/http/client_connection.ts";
 import type { ClientMaterial, TlsMaterial } from "../../../net/tls/credentials.ts";
@@ -96,7 +95,7 @@ export class SimNodeTls implements SimSecurity {
     await initializeCluster(node, authority, null, platform);
   }
 
-  start(context: ServiceContext, running: Disposals): readonly BackgroundTask[] {
+  start(context: ServiceContext, running: AsyncDisposableStack): readonly BackgroundTask[] {
     return this.maintenance.start({ credentials: this, connections: this }, context, running);
   }
 

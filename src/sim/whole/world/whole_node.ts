@@ -6,7 +6,6 @@ import type { Host } from "../../world/host.ts";
 import { type Listener, SimProcess, type Sockets, type TlsServer } from "./sockets.ts";
 import type { Floors } from "../checks/calls.ts";
 import { type AssembledNode, assembleNode, type Assembly, healthInMemory } from "../../../server/assemble_node.ts";
-import { Disposals } from "../../../lib/disposals.ts";
 import type { Service } from "../../../server/service_port.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import type { BackgroundTask } from "../../../server/background_task.ts";
@@ -59,7 +58,7 @@ export interface SimSecurity extends TlsServer {
   readonly cryptography: Cryptography;
   /** Runs before any port opens. */
   prepare(node: Node, platform: ServicePlatform): Promise<void>;
-  start(context: ServiceContext, running: Disposals): readonly BackgroundTask[];
+  start(context: ServiceContext, running: AsyncDisposableStack): readonly BackgroundTask[];
   /** Whether a connection to `peer` is open, or a handshake succeeds now. */
   connectsTo(peer: number): boolean;
   /** Whether the connection of the sender may deliver `message`. */
@@ -90,7 +89,7 @@ export class WholeNode {
   /** Null until the ports are open. */
   service: Service | null = null;
   isStopping = false;
-  private readonly running: Disposals;
+  private readonly running: AsyncDisposableStack;
   private readonly security: SimSecurity | null;
 
   constructor(
@@ -225,7 +224,7 @@ function healthOf(host: Host, machine: MachineState, cache: ValueCache): Assembl
 }
 
 /** Runs each step of a stop inside the process, so that a pause delays the remaining steps and a power cut skips them. */
-class ProcessDisposals extends Disposals {
+class ProcessDisposals extends AsyncDisposableStack {
   constructor(private readonly process: SimProcess) {
     super();
   }

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { connect, type TLSSocket } from "node:tls";
 import { exchange } from "../../../../src/client/http/exchange.ts";
 import { ByteWriter } from "../../../../src/lib/byte_writer.ts";
-import type { Disposals } from "../../../../src/lib/disposals.ts";
 import { silentLogger } from "../../../../src/lib/logger.ts";
 import { ClientFiles } from "../../../../src/net/tls/client_files.ts";
 import { readMaterial } from "../../../../src/net/tls/files.ts";
@@ -30,7 +29,7 @@ const patient = { timeoutMs: 30_000 };
 
 /** Up to four nodes, whose only trusted CA is an intermediate CA. The nodes 1 to 3 found the cluster. */
 class Site {
-  readonly running = new Map<number, Pick<Disposals, "disposeAsync">>();
+  readonly running = new Map<number, Pick<AsyncDisposableStack, "disposeAsync">>();
   private readonly authority: Issued;
   readonly tls: Issued & { readonly ca: string };
 
