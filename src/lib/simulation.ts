@@ -1,4 +1,4 @@
-/** The two ways in which the product helps `proa sim` to reach its rare branches. Neither acts outside a run. */
+/** The ways in which the product helps `proa sim` to reach its rare branches. None acts outside a run. */
 
 /** The rare branches. The simulator reports those that its runs have not reached. */
 export const markNames = [
@@ -94,9 +94,15 @@ export const markNames = [
 export type MarkName = (typeof markNames)[number];
 
 /** Only the simulator changes this. */
-export const simulation: { onMark: ((name: MarkName) => void) | null; pageSizeMax: number } = {
+export const simulation: {
+  onMark: ((name: MarkName) => void) | null;
+  pageSizeMax: number;
+  /** Lowers the number of keys that a node orders by creation, so that contenders read a short queue as a whole. */
+  orderedKeysMax: number;
+} = {
   onMark: null,
   pageSizeMax: Infinity,
+  orderedKeysMax: Infinity,
 };
 
 export function mark(name: MarkName): void {

@@ -3,7 +3,7 @@
  * from the history. Writes therefore cost nothing extra, and a store that is never asked keeps nothing. The orders are a
  * cache of this node, and no part of the replicated state.
  */
-import { mark, pageSize } from "../lib/simulation.ts";
+import { mark, pageSize, simulation } from "../lib/simulation.ts";
 import { type KeyRange, orderedKeysMax, rangeKeyText } from "../wire/mod.ts";
 import type { History } from "./history.ts";
 import {
@@ -68,7 +68,8 @@ export class CreationOrders {
     const { history } = this.keys;
     const firstLater = history.firstFrom(revision + 1);
     const count = this.keys.count(range);
-    if (Math.max(count, history.length - firstLater) > orderedKeysMax) return null;
+    const keysMax = Math.min(orderedKeysMax, simulation.orderedKeysMax);
+    if (Math.max(count, history.length - firstLater) > keysMax) return null;
     const deleted: Creation[] = [];
     this.visitChanges(range, firstLater, budget, (creation, isDelete) => {
       if (isDelete && creation.created <= revision) deleted.push(creation);

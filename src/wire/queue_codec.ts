@@ -1,14 +1,11 @@
 /**
  * The two queries that read a range in the order in which its keys were created, as the queue of a lock does. They never
- * enter the log, so they need no feature level. Compatibility (0.6.0): nodes reject them as unknown, and the sender then
- * lists the range itself.
+ * enter the log, so they need no feature level.
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { bool, codec, constant, fields, list, mapped, oneOf, orNull, u16, u53, type ValueOf } from "../lib/codec.ts";
-import { ProaError } from "../lib/errors.ts";
 import { compareBytes } from "../lib/key_order.ts";
-import { isUnknownToNode } from "../lib/released_texts.ts";
 import { noBytes, optionalU53, shortBytes } from "./common_fields.ts";
 import { validateKeyLength, validateRange, type ValidationFailure, validationFailure } from "./limits.ts";
 import {
@@ -145,10 +142,4 @@ export function writeTurnResponse(writer: ByteWriter, response: TurnResponse): v
 /** Throws `CorruptError`. */
 export function readTurnResponse(reader: ByteReader): TurnResponse {
   return readResponse(reader, turnResponseBody);
-}
-
-/** For the `catch` of either query: returns null if a node does not know the query, and otherwise throws `error`. */
-export function nullIfUnknownToNode(error: unknown): null {
-  if (error instanceof ProaError && isUnknownToNode(error)) return null;
-  throw error;
 }

@@ -2,11 +2,14 @@
 import { expect, test } from "bun:test";
 import { onQueued } from "../../src/client/leases/lock.ts";
 import { connect } from "../../src/connect.ts";
+import { simulation } from "../../src/lib/simulation.ts";
 import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 
 const ttlMs = 600_000;
+
+const restoreLimit = () => (simulation.orderedKeysMax = Infinity);
 
 /** The requests that the nodes have answered, and the queries that they have run, while `work` ran and settled. */
 async function costOf({ cluster, world }: Scene, work: () => Promise<unknown>) {
@@ -60,14 +63,16 @@ test("a semaphore finds an exclusive entry after hundreds of holders, also if th
     const { client, world, newSession } = scene;
     const holders = 300;
     await Promise.all(await crowd(scene, "l", 260, holders));
-    for (const { library } of [newSession({}), newSession({ lacksQueueQueries: true })]) {
+    const { library } = newSession({});
+    for (const keysMax of [Infinity, 100]) {
+      simulation.orderedKeysMax = keysMax;
       await client.put("/proa/lock/l/etcd", "");
       const lock = library.lock("l", { holders });
       expect(await Promise.race([lock, world.sleep(1000).then(() => "waits")])).toBe("waits");
       await client.delete("/proa/lock/l/etcd");
       await (await lock).release();
     }
-  }));
+  }).finally(restoreLimit));
 
 test("a semaphore does not hold the lock with a key that was deleted just after its turn was reported", () =>
   inVirtualTime({ nodes: 1 }, async ({ client, world, newSession }) => {
@@ -191,12 +196,12 @@ test("a follower learns of a release without waiting for the next entry", () =>
   }));
 
 test("a past leader is read from a queue of several pages on a node that cannot order it", () =>
-  inVirtualTime({ nodes: 1 }, async ({ client, newSession }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const { revision } = await client.put("/proa/lock/e/z", "first");
     await Promise.all(Array.from({ length: 1100 }, (_, at) => client.put(`/proa/lock/e/${at}`.padEnd(8000), "")));
     expect((await client.range({ prefix: "/proa/lock/e/" }, { keysOnly: true })).next).not.toBe(null);
     const past = await client.revision();
     await client.delete("/proa/lock/e/z");
-    const { library } = newSession({ lacksQueueQueries: true });
-    expect(await library.election("e").leader({ revision: past })).toEqual({ value: "first", token: revision });
-  }));
+    simulation.orderedKeysMax = 1000;
+    expect(await client.election("e").leader({ revision: past })).toEqual({ value: "first", token: revision });
+  }).finally(restoreLimit));

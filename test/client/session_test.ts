@@ -122,27 +122,23 @@ test("a waiter whose entry was detached or replaced joins the queue again", () =
     expect(await remains(client)).toEqual({ keys: 1, leases: 1 });
   }));
 
-for (const level of [undefined, 0] as const) {
-  test(`simultaneous tries fill exactly the free places of a lock${level === 0 ? ", at feature level 0" : ""}`, () =>
-    inVirtualTime({ level }, async (scene) => {
-      const { client, leader } = scene;
-      const before = leader.node.view(0).level;
-      const clients = [1, 2, 3, 4, 5].map(() => newClient(scene));
-      for (const holders of [1, 3]) {
-        const revision = await client.revision();
-        const tries = await Promise.all(clients.map((each) => each.tryLock("l", { ttlMs, holders })));
-        const locks = tries.filter((lock) => lock !== null);
-        expect([locks.length, await remains(client)]).toEqual([holders, { keys: holders, leases: holders }]);
-        // A loser has not even been in the queue.
-        if (level !== 0) expect(await client.revision()).toBe(revision + holders);
-        for (const lock of locks) expect((await client.get(lock.key))?.createRevision).toBe(lock.token);
-        expect(await client.tryLock("l", { holders })).toBe(null);
-        await Promise.all(locks.map((lock) => lock.release()));
-      }
-      expect(leader.node.view(0).level).toBe(before);
-      for (const each of clients) each.close();
-    }));
-}
+test("simultaneous tries fill exactly the free places of a lock", () =>
+  inVirtualTime(async (scene) => {
+    const { client } = scene;
+    const clients = [1, 2, 3, 4, 5].map(() => newClient(scene));
+    for (const holders of [1, 3]) {
+      const revision = await client.revision();
+      const tries = await Promise.all(clients.map((each) => each.tryLock("l", { ttlMs, holders })));
+      const locks = tries.filter((lock) => lock !== null);
+      expect([locks.length, await remains(client)]).toEqual([holders, { keys: holders, leases: holders }]);
+      // A loser has not even been in the queue.
+      expect(await client.revision()).toBe(revision + holders);
+      for (const lock of locks) expect((await client.get(lock.key))?.createRevision).toBe(lock.token);
+      expect(await client.tryLock("l", { holders })).toBe(null);
+      await Promise.all(locks.map((lock) => lock.release()));
+    }
+    for (const each of clients) each.close();
+  }));
 
 test("in a space, the loser of two tries never enters the queue", () =>
   inVirtualTime(async (scene) => {

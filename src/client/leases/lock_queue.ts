@@ -13,7 +13,7 @@ import { operandWords } from "../../lib/shell_quote.ts";
 import { anySignal } from "../../lib/signals.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
-import { createdLimitMax, featureLevels, nullIfUnknownToNode } from "../../wire/mod.ts";
+import { createdLimitMax } from "../../wire/mod.ts";
 import type { CallOptions, WatchSelection } from "../calls.ts";
 import { isOtherHistory } from "../history_pin.ts";
 import { bytesOf, type Bytes, type KeyValue } from "../keys/key_value.ts";
@@ -94,17 +94,14 @@ export class QueueEntry {
     const { key, session } = this;
     const { prefix, holders, value, limit } = this.request;
     const { client } = this.sessions;
-    const read = (countMax?: number) => readQueue(client, prefix, session.pin.add(limit.call), countMax);
     for (;;) {
-      const { queue, revision } = await read(holders);
+      const { queue, revision } = await readQueue(client, prefix, session.pin.add(limit.call), holders);
       if (!queue.every((item) => this.agreesWith(item))) {
         const { items } = await readQueueHead(client, { prefix, limit: 1 }, session.pin.add(limit.call));
         this.requireAgreement(items);
         return "taken";
       }
       if (queue.length >= holders) return "taken";
-      // Compatibility (0.1.0): its clusters cannot compare a range, and a lock must not raise their feature level.
-      if (this.sessions.router.level < featureLevels.ranges) break;
       const operation = txnOperation({
         if: [{ every: { prefix }, createRevision: revision + 1, is: "<" }],
         then: [{ put: key, value, lease: session.lease.id }],
@@ -115,9 +112,6 @@ export class QueueEntry {
       void this.guard();
       return "held";
     }
-    if (!(await this.join())) return "lost";
-    void this.guard();
-    return this.turnIn((await read()).queue);
   }
 
   /** Waits in the queue. Rejects at the limit. */
@@ -157,7 +151,7 @@ export class QueueEntry {
   /** One step of the wait. It returns `taken` only after it has waited for a while. */
   private async awaitChange(signal: AbortSignal): Promise<Turn> {
     if (!this.isAnnounced) await this.announce(signal);
-    const turn = (await this.poll(signal).catch(nullIfUnknownToNode)) ?? (await this.awaitDeletion(signal));
+    const turn = (await this.poll(signal)) ?? (await this.awaitDeletion(signal));
     if (turn === "held" && this.request.holders > 1) return this.awaitAgreement(signal);
     return turn === "waiting" ? "taken" : turn;
   }
@@ -244,7 +238,6 @@ export class QueueEntry {
 
   /**
    * The poll for a queue that the node cannot order. Reads all keys, and returns `taken` only after an entry was deleted.
-   * Compatibility (0.6.0): nodes cannot wait for a turn.
    */
   private async awaitDeletion(signal: AbortSignal): Promise<Turn> {
     const { client } = this.sessions;

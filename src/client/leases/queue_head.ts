@@ -1,6 +1,6 @@
 /** Reads the oldest entries of a queue, in a time that does not depend on its length. */
 import { ProaError } from "../../lib/errors.ts";
-import { type CreatedResponse, nullIfUnknownToNode, readCreatedResponse, writeCreatedQuery } from "../../wire/mod.ts";
+import { type CreatedResponse, readCreatedResponse, writeCreatedQuery } from "../../wire/mod.ts";
 import { checkedRevision } from "../arguments.ts";
 import type { OperationRunner, ReadOptions } from "../calls.ts";
 import { isOtherHistory } from "../history_pin.ts";
@@ -34,7 +34,7 @@ export async function readQueueHead(
   options: HeadOptions,
 ): Promise<QueueHead> {
   const complete = { after: 0, before: Number.MAX_SAFE_INTEGER, ...request };
-  const head = await client.run(headOperation(complete, options), options).catch(nullIfUnknownToNode);
+  const head = await client.run(headOperation(complete, options), options);
   return head ?? sortHere(client, complete, options);
 }
 

@@ -21,7 +21,6 @@ import { ownCaller } from "../../service/access/access.ts";
 import type { KeyPermission } from "../../service/keys/authorize_keys.ts";
 import {
   type Comparison,
-  nullIfUnknownToNode,
   readTurnResponse,
   readTxnResult,
   type Turn,
@@ -192,14 +191,14 @@ function permissionsToContend(name: Uint8Array, lease: Id): readonly KeyPermissi
 async function awaitTurn(call: RpcCall, query: TurnQuery, liveness: ClientLiveness): Promise<Turn> {
   const { context } = call;
   const { router, group } = context.service;
-  const turn = await liveness.turn(context, query).catch(nullIfUnknownToNode);
+  const turn = await liveness.turn(context, query);
   if (turn === null) return awaitPredecessor(call, query, liveness);
   if (turn !== "waiting" || liveness.isDisconnected || !router.outages.has(group)) return turn;
   // A node that is cut off would never see the turn. The read then fails, and the client can try another node.
   return readTurn(context.store, query);
 }
 
-/** Reads the whole queue. Compatibility (0.6.0): the hosts of a space cannot wait for a turn. */
+/** Reads the whole of a queue that is too long for the store to order. */
 async function awaitPredecessor(call: RpcCall, query: TurnQuery, liveness: ClientLiveness): Promise<Turn> {
   const position = await liveness.read(call, (store) => positionOf(store, query));
   if (position === null) return "waiting";
@@ -214,10 +213,8 @@ async function awaitPredecessor(call: RpcCall, query: TurnQuery, liveness: Clien
 }
 
 async function readTurn(store: StoreAccess, query: TurnQuery): Promise<Turn> {
-  const response = await store
-    .read((writer) => writeTurnQuery(writer, query), 1)
-    .then(readTurnResponse, nullIfUnknownToNode);
-  return response?.turn ?? (await positionOf(store, query)).turn;
+  const { turn } = readTurnResponse(await store.read((writer) => writeTurnQuery(writer, query), 1));
+  return turn ?? (await positionOf(store, query)).turn;
 }
 
 /** If the key cannot be deleted, it ends with its lease. */

@@ -5,7 +5,6 @@ import { successor, nextStart } from "../../lib/key_order.ts";
 import { spend } from "../../service/slices.ts";
 import type { CreatedQuery, KeyRange, RangeItem } from "../../wire/mod.ts";
 import {
-  nullIfUnknownToNode,
   readCountResponse,
   readCreatedResponse,
   readGetResponse,
@@ -161,10 +160,7 @@ export class RangeReader {
   /** The oldest or newest keys of a range. Null if the store cannot order the range, so that the caller must read it. */
   async byCreation(request: Omit<CreatedQuery, "kind" | "revision">): Promise<FoundRange | null> {
     const query = { ...request, revision: this.at };
-    const response = await this.query((writer) => writeCreatedQuery(writer, query)).then(
-      readCreatedResponse,
-      nullIfUnknownToNode,
-    );
+    const response = readCreatedResponse(await this.query((writer) => writeCreatedQuery(writer, query)));
     if (response === null) return null;
     this.pinRevision(response.revision);
     const kvs = response.items.map(({ key, state }) => keyValueOf(key, state));

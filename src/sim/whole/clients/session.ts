@@ -15,7 +15,6 @@ import { happens, shuffled } from "../../run/random_draws.ts";
 import { parseJson } from "../../../lib/json.ts";
 import { serverOf } from "../../world/incarnation.ts";
 import { parseServerError } from "../../../client/http/server_error.ts";
-import { withoutQueueQueries } from "../world/unknown_queries.ts";
 import { simDigest } from "../world/platform.ts";
 import { jsonOfMessage, messageOfJson } from "../../../protocols/etcd/proto/json.ts";
 import type { Rpc } from "../../../protocols/etcd/rpc.ts";
@@ -47,8 +46,6 @@ export interface SessionOptions {
   readonly repeatUnknown?: boolean;
   /** Whether generated HTTP requests go through the client of the commands. */
   readonly triesAllNodes?: boolean;
-  /** Whether nodes reject the library's queries for queues, so that it waits for a lock as release 0.6.0 does. */
-  readonly lacksQueueQueries?: boolean;
 }
 
 /** An apply that has succeeded. Its undo uses the credentials and the cluster of the apply. */
@@ -91,11 +88,7 @@ export class Session {
     const { credentials, space, endpoints } = this;
     const { timeoutMs, repeatUnknown = true } = this.options;
     const options = { endpoints, space, timeoutMs, repeatUnknown, ...(credentials && { credentials }) };
-    const { platform } = this.machine;
-    return (this.client ??= new Client(
-      options,
-      this.options.lacksQueueQueries === true ? withoutQueueQueries(platform) : platform,
-    ));
+    return (this.client ??= new Client(options, this.machine.platform));
   }
 
   /** The model of the session's space. A restore replaces it. */

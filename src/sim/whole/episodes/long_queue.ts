@@ -18,8 +18,7 @@ import type { Session } from "../clients/session.ts";
 import type { Stage } from "./stage.ts";
 
 const lockName = "long";
-/** `old` is the library with the algorithm of release 0.6.0. */
-const kinds = ["library", "library", "library", "old", "Lock", "Campaign", "Mutex"] as const;
+const kinds = ["library", "library", "library", "library", "Lock", "Campaign", "Mutex"] as const;
 const departures = ["abort", "abort", "timeout", "revocation", "deletion"] as const;
 /** The longest time for which the first holders wait for the queue. Milliseconds. */
 const formingMs = 4000;
@@ -30,12 +29,8 @@ type Kind = (typeof kinds)[number];
 type Fate = (typeof departures)[number] | "expiry" | "stay";
 
 export async function waitInLongQueue(stage: Stage): Promise<void> {
-  const [library, old, etcd] = await Promise.all([
-    stage.connect(),
-    stage.connect({ lacksQueueQueries: true }),
-    stage.signIn(),
-  ]);
-  await new LongQueue(stage, { library, old, etcd }).play();
+  const [library, etcd] = await Promise.all([stage.connect(), stage.signIn()]);
+  await new LongQueue(stage, { library, etcd }).play();
 }
 
 class LongQueue {
@@ -49,7 +44,7 @@ class LongQueue {
 
   constructor(
     readonly stage: Stage,
-    readonly sessions: Readonly<Record<"library" | "old" | "etcd", Session>>,
+    readonly sessions: Readonly<Record<"library" | "etcd", Session>>,
   ) {
     this.order = new LockOrder(sessions.library.reference, lockName);
     this.holders = pick(stage.random, [1, 1, 2, 5]);
@@ -71,7 +66,7 @@ class LongQueue {
   async play(): Promise<void> {
     const { stage, members, sessions, order } = this;
     const { cluster, random } = stage;
-    const observing = pick(random, [sessions.library, sessions.library, sessions.old]);
+    const observing = sessions.library;
     const observer = new Follower(observing, leaderView(observing, lockName));
     observer.work = () => observing.sleep(new Draws(observing).roundTripsMs(3));
     cluster.spawn(observer.run());
@@ -145,14 +140,14 @@ class Member implements Contender {
   ) {
     const { stage, sessions } = queue;
     this.name = `contender ${number} (${kind}, ${fate})`;
-    this.isLibrary = kind === "library" || kind === "old";
+    this.isLibrary = kind === "library";
     this.holders = this.isLibrary ? queue.holders : 1;
     this.isLeavingEarly = fate !== "stay" && happens(stage.random, 0.5);
     const { signal } = this.controller;
     const request = { name: lockName, signal, ttlMs: fate === "expiry" ? 2000 : 60_000 };
-    if (kind === "library" || kind === "old") {
+    if (kind === "library") {
       // A freeze stops all calls of a session.
-      this.session = fate === "expiry" ? stage.newSession({ lacksQueueQueries: kind === "old" }) : sessions[kind];
+      this.session = fate === "expiry" ? stage.newSession({}) : sessions.library;
       const timeoutMs = fate === "timeout" ? Math.round(between(stage.random, 200, 1000)) : undefined;
       this.recipe = libraryRecipe(this.session, { ...request, number, holders: this.holders, timeoutMs });
     } else {

@@ -1,6 +1,5 @@
 /** Contenders that start together, of which one may freeze between any two of its requests (U6). */
 import { asProaError } from "../../../lib/errors.ts";
-import { happens } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 import { drawApply, drawInterference } from "../calls/apply_calls.ts";
 import { drawUndo } from "../calls/undo_calls.ts";
@@ -25,8 +24,7 @@ interface Race {
 type Rivals = readonly [Session, Session];
 
 export async function raceForLock(stage: Stage): Promise<void> {
-  const connect = (): Promise<Session> => stage.connect({ lacksQueueQueries: happens(stage.random, 0.4) });
-  const rivals = await Promise.all([connect(), connect()]);
+  const rivals = await Promise.all([stage.connect(), stage.connect()]);
   const draw = new Draws(rivals[0]);
   const name = "raced";
   const holders = draw.of([1, 1, 1, 1, 2, 3]);
