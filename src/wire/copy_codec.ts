@@ -8,7 +8,7 @@ const value = { revision: u53, length: u32, checksum: u32 };
  * Names bytes on every replica, wherever it stores them. Key and revision determine a version, and index and term an
  * entry (§5.3). Length and checksum only verify a copy.
  *
- * Compatibility (0.5.0): a `value` has no key, so it fits every value of its revision with that length and checksum.
+ * Only a request has a `value`: a `version` whose key is in the `bytes` of the payload.
  */
 const item = variants(
   {
@@ -19,8 +19,7 @@ const item = variants(
   (number) => `unknown kind of copy ${number}`,
 );
 
-export type CopyItem = ValueOf<typeof item>;
-export type NamedItem = Exclude<CopyItem, { readonly kind: "value" }>;
+export type CopyItem = Exclude<ValueOf<typeof item>, { readonly kind: "value" }>;
 
 /**
  * - `request`: the sender needs the item.
@@ -37,18 +36,15 @@ export const copyPayload = fields({ status, item, entryKind, bytes: rest });
 
 export type CopyPayload = ValueOf<typeof copyPayload>;
 
-/**
- * Compatibility (0.5.0): that release drops a request for a `version`, but ignores the `bytes` of a request. The key
- * therefore travels there, and the item of the response shows whether the peer has used it.
- */
-export function copyRequest(wanted: NamedItem): CopyPayload {
+export function copyRequest(wanted: CopyItem): CopyPayload {
   const request = { status: "request", entryKind: "commands" } as const;
   if (wanted.kind === "entry") return { ...request, item: wanted, bytes: new Uint8Array(0) };
   const { key, revision, length, checksum } = wanted;
   return { ...request, item: { kind: "value", revision, length, checksum }, bytes: key };
 }
 
-/** The inverse of {@link copyRequest}. The result owns its bytes. */
-export function requestedItem({ item: sent, bytes }: CopyPayload): CopyItem {
-  return sent.kind === "value" && bytes.length > 0 ? { ...sent, kind: "version", key: new Uint8Array(bytes) } : sent;
+/** The inverse of {@link copyRequest}; null if the request names no key. The result owns its bytes. */
+export function requestedItem({ item: sent, bytes }: CopyPayload): CopyItem | null {
+  if (sent.kind !== "value") return sent;
+  return bytes.length === 0 ? null : { ...sent, kind: "version", key: new Uint8Array(bytes) };
 }

@@ -4,7 +4,7 @@ import { connect } from "../../src/connect.ts";
 import { crc32 } from "../../src/lib/checksum.ts";
 import { encode } from "../../src/lib/codec.ts";
 import { healthyConditions } from "../../src/sim/world/network.ts";
-import { type CopyItem, copyPayload } from "../../src/wire/mod.ts";
+import { type CopyPayload, copyPayload } from "../../src/wire/mod.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { sealedRecord } from "../helpers/sealed_record.ts";
 import { until } from "../helpers/until.ts";
@@ -307,31 +307,29 @@ test("V8 the removal of a node that is down reports the value of which it has th
     expect(unverified).toContainEqual({ id: leader.id, reason: "corrupt data is not repaired" });
   }));
 
-/** Stores records with equal checksums in one revision, and returns how a node of 0.5.0 names each of them. */
-async function storeRecords(scene: Scene, names: readonly string[]): Promise<CopyItem> {
+/** Stores records with equal checksums in one revision, and returns that revision. */
+async function storeRecords(scene: Scene, names: readonly string[]): Promise<number> {
   const { revision } = await scene.client.txn({ then: names.map((put) => ({ put, value: sealedRecord(put) })) });
   await store(scene);
-  return { kind: "value", revision, length: 1000, checksum: crc32(sealedRecord("any")) };
+  return revision;
 }
 
 async function getBytes({ cluster }: Scene, { id }: VirtualNode, key: string): Promise<Buffer> {
   return Buffer.from(await (await cluster.fetch(id, `/v1/kv/${key}?consistency=stale`)).arrayBuffer());
 }
 
-/** Delivers a Copy message as a node of 0.5.0 would send it. */
-function sendUnnamed(from: VirtualNode, to: VirtualNode, item: CopyItem, copy?: Uint8Array): void {
-  const status = copy === undefined ? "request" : "copy";
-  const payload = encode(copyPayload, { status, item, entryKind: "commands", bytes: copy ?? new Uint8Array(0) });
+function sendRequest(from: VirtualNode, to: VirtualNode, item: CopyPayload["item"]): void {
+  const payload = encode(copyPayload, { status: "request", item, entryKind: "commands", bytes: new Uint8Array(0) });
   to.node.integrity.receive({ kind: "Copy", ...from.node.inspect(0).envelope(to.id), payload });
 }
 
 test("V7 a peer supplies its entry at an index only for the term of that entry", () =>
   inVirtualTime(async ({ world, leader, follower }) => {
     const { index, term } = leader.state.log.last;
-    sendUnnamed(follower, leader, { kind: "entry", index, term: term + 1 });
+    sendRequest(follower, leader, { kind: "entry", index, term: term + 1 });
     await world.sleep(100);
     expect(fetchedBytes(follower)).toBe(0);
-    sendUnnamed(follower, leader, { kind: "entry", index, term });
+    sendRequest(follower, leader, { kind: "entry", index, term });
     await until("the copy has arrived", () => fetchedBytes(follower) > 0);
   }));
 
@@ -353,34 +351,17 @@ test("V7 values of one revision with equal checksums are each repaired with thei
     expect([leader, follower].some(hasInstalled)).toBe(false);
   }));
 
-const unnamedCopies = [
-  { situation: "is the only one of its revision", names: ["y"], isCompacted: false, isExchanged: true },
-  { situation: "shares its checksum", names: ["x", "y"], isCompacted: false, isExchanged: false },
-  { situation: "shared its checksum with a compacted one", names: ["x", "y"], isCompacted: true, isExchanged: false },
-];
-
-for (const { situation, names, isCompacted, isExchanged } of unnamedCopies)
-  test(`V7 a value that ${situation} is ${isExchanged ? "" : "not "}exchanged with a node of 0.5.0`, () =>
-    inVirtualTime({ values }, async (scene) => {
-      const { cluster, client, world, leader, follower } = scene;
-      const item = await storeRecords(scene, names);
-      if (isCompacted) await client.delete("x").then(() => client.admin.compact());
-      await cluster.caughtUp();
-      sendUnnamed(follower, leader, item);
-      await world.sleep(100);
-      expect(fetchedBytes(follower)).toBe(isExchanged ? 1000 : 0);
-
-      corrupt(follower, "y");
-      await cluster.isolate(follower.id);
-      const read = getBytes(scene, follower, "y");
-      await world.sleep(50);
-      sendUnnamed(leader, follower, item, sealedRecord(names[0]));
-      await read;
-      await cluster.heal();
-      await until("the value is repaired", () => follower.node.corruptionOf(0) === null);
-      expect(await getBytes(scene, follower, "y")).toEqual(sealedRecord("y"));
-      expect(hasInstalled(follower)).toBe(!isExchanged);
-    }));
+test("V7 a peer ignores a request for a value without its key", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { world, leader, follower } = scene;
+    const revision = await storeRecords(scene, ["y"]);
+    const value = { revision, length: 1000, checksum: crc32(sealedRecord("y")) };
+    sendRequest(follower, leader, { kind: "value", ...value });
+    await world.sleep(100);
+    expect(fetchedBytes(follower)).toBe(0);
+    sendRequest(follower, leader, { kind: "version", ...value, key: Buffer.from("y") });
+    await until("the copy has arrived", () => fetchedBytes(follower) > 0);
+  }));
 
 /** Lets time pass without heartbeats, which would take long to simulate. */
 async function pauseAll({ cluster, world }: Scene, durationMs: number): Promise<void> {

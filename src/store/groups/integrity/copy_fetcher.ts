@@ -10,8 +10,8 @@ import { encode } from "../../../lib/codec.ts";
 import { compareBytes } from "../../../lib/key_order.ts";
 import { RingQueue } from "../../../lib/ring_queue.ts";
 import { membersOf, type Millis, type NodeId } from "../../../raft/mod.ts";
-import { type CopyItem, type CopyPayload, copyPayload, copyRequest, type NamedItem } from "../../../wire/mod.ts";
-import { isUnambiguous } from "./copy_supplier.ts";
+import { type CopyItem, type CopyPayload, copyPayload, copyRequest } from "../../../wire/mod.ts";
+import type { StoredValue } from "../../mod.ts";
 import type { IntegrityPorts, Replica } from "./ports.ts";
 
 type FetchedCopy = Pick<CopyPayload, "bytes" | "entryKind"> & { readonly from: NodeId };
@@ -22,19 +22,18 @@ export type Fetched =
 
 /**
  * - `compacted`: a member has dropped the item, so the group no longer needs it.
- * - `ambiguous`: only members of 0.5.0 have offered a copy, which may be the value of another key.
  * - `conflicting`: two members have different values that both match the checksum.
  * - `unavailable`: a member that is silent or behind may supply the item later.
  * - `corrupt`: no member has an intact copy.
  */
-export type FetchFailure = "compacted" | "ambiguous" | "conflicting" | "unavailable" | "corrupt";
+export type FetchFailure = "compacted" | "conflicting" | "unavailable" | "corrupt";
 
 interface Search {
   readonly replica: Replica;
-  readonly item: NamedItem;
+  readonly item: CopyItem;
   readonly done: (fetched: Fetched) => void;
   /** The members that cannot supply the item, and will not get it from the log. */
-  readonly refusals: Map<NodeId, "compacted" | "ambiguous" | "corrupt">;
+  readonly refusals: Map<NodeId, "compacted" | "corrupt">;
   readonly corruptCopies: Map<NodeId, Uint8Array>;
   /** The copy that waits for a confirmation. */
   unconfirmed: FetchedCopy | null;
@@ -65,7 +64,7 @@ export class CopyFetcher {
   constructor(private readonly ports: IntegrityPorts) {}
 
   /** A value that `done` receives matches its checksum. Its bytes belong to the caller. */
-  fetch(replica: Replica, item: NamedItem, done: Search["done"]): void {
+  fetch(replica: Replica, item: CopyItem, done: Search["done"]): void {
     assert(item.kind === "entry" || item.key.length > 0, "a value is requested without its key");
     const cancelTimer = (): void => undefined;
     this.queued.push({
@@ -90,12 +89,9 @@ export class CopyFetcher {
     const isIntact = item.kind === "entry" || (bytes.length === item.length && crc32(bytes) === item.checksum);
     for (const search of [...this.active]) {
       if (search.replica !== replica || !fits(item, search.item) || !this.active.has(search)) continue;
-      const isCopy = status === "copy" && isIntact;
-      if (isCopy && (item.kind !== "value" || isUnambiguous(replica, item)))
-        this.onCopy(search, { from, entryKind, bytes: new Uint8Array(bytes) });
+      if (status === "copy" && isIntact) this.onCopy(search, { from, entryKind, bytes: new Uint8Array(bytes) });
       else {
-        if (isCopy) search.refusals.set(from, "ambiguous");
-        else if (status !== "behind") search.refusals.set(from, status === "compacted" ? status : "corrupt");
+        if (status !== "behind") search.refusals.set(from, status === "compacted" ? status : "corrupt");
         if (status === "corrupt" && bytes.length > 0) search.corruptCopies.set(from, new Uint8Array(bytes));
         if (search.asked === from) this.askNext(search);
       }
@@ -162,9 +158,8 @@ export class CopyFetcher {
     const hasCandidates = !search.replica.isStopped && candidatesOf(search).length > 0;
     if (hasCandidates && search.rounds < roundsMax)
       return this.after(search, this.ports.electionTimeoutMs / 4, () => this.startRound(search));
-    const refusals = new Set(search.refusals.values());
-    const known = (["compacted", "ambiguous"] as const).find((refusal) => refusals.has(refusal));
-    const failure = known ?? (hasCandidates ? "unavailable" : "corrupt");
+    const isCompacted = search.refusals.values().some((refusal) => refusal === "compacted");
+    const failure = isCompacted ? "compacted" : hasCandidates ? "unavailable" : "corrupt";
     this.end(search, { from: null, failure, corruptCopies: [...search.corruptCopies.values()] });
   }
 
@@ -189,9 +184,21 @@ function candidatesOf({ replica, refusals }: Search): readonly NodeId[] {
   return membersOf(membership).filter((member) => member !== id && !refusals.has(member));
 }
 
+/**
+ * Whether exactly one version on any replica has this revision, length and checksum. A replica knows that only while it
+ * has all versions of the revision: after it has applied it, and until it compacts past it.
+ * Format (0.5.0): otherwise a segment may hold the value of another of these versions, from a wrong repair.
+ */
+function isUnambiguous({ group }: Replica, value: Pick<StoredValue, "revision" | "length" | "checksum">): boolean {
+  const { compactedRevision, revision, files } = group.machine.store;
+  return (
+    compactedRevision <= value.revision && value.revision <= revision && files?.large.extentsOf(value).length === 1
+  );
+}
+
 /** Whether a response can be about `wanted`. */
-function fits(item: CopyItem, wanted: NamedItem): boolean {
+function fits(item: CopyPayload["item"], wanted: CopyItem): boolean {
   if (wanted.kind === "entry") return item.kind === "entry" && item.index === wanted.index && item.term === wanted.term;
-  if (item.kind === "entry" || (item.kind === "version" && compareBytes(item.key, wanted.key) !== 0)) return false;
+  if (item.kind !== "version" || compareBytes(item.key, wanted.key) !== 0) return false;
   return item.revision === wanted.revision && item.length === wanted.length && item.checksum === wanted.checksum;
 }

@@ -4,7 +4,7 @@ import { compareBytes } from "../../../lib/key_order.ts";
 import type { EntryId } from "../../../raft/mod.ts";
 import type { LogRepairs } from "../../../storage/mod.ts";
 import type { CopyItem, CopyPayload } from "../../../wire/mod.ts";
-import type { Extent, LargeValues, StoredValue } from "../../mod.ts";
+import type { Extent, LargeValues } from "../../mod.ts";
 import type { Replica } from "./ports.ts";
 
 export type Supplied = Omit<CopyPayload, "item">;
@@ -20,13 +20,9 @@ export function supplyCopy(
   if (item.kind === "entry") return done(entryOf(replica, logRepairs, item));
   const { machine, snapshotter } = replica.group;
   const large = machine.store.files?.large;
-  const extent = large
-    ?.extentsOf(item)
-    .find((each) => item.kind === "value" || compareBytes(large.versionOf(each).key, item.key) === 0);
+  const extent = large?.extentsOf(item).find((each) => compareBytes(large.versionOf(each).key, item.key) === 0);
   if (large === undefined || extent === undefined)
     return done(without(snapshotter.isLoading || machine.revision < item.revision ? "behind" : "compacted"));
-  // Compatibility (0.5.0): the peer would accept the value of any key. It asks again, and names the key after its upgrade.
-  if (item.kind === "value" && !isUnambiguous(replica, item)) return done(without("behind"));
   if (large.isCached(extent) && crc32(large.cachedValueOf(extent)) === item.checksum)
     return done(copyOf(large.cachedValueOf(extent)));
   if (large.segmentOf(extent) === 0) return done(without("corrupt"));
@@ -39,21 +35,6 @@ export function supplyCopy(
     release();
     done(isIntact ? copyOf(bytes) : without("corrupt"));
   });
-}
-
-/**
- * Whether exactly one version on any replica has this revision, length and checksum. A replica knows that only while it
- * has all versions of the revision: after it has applied it, and until it compacts past it.
- * Format (0.5.0): otherwise a segment may hold the value of another of these versions, from a wrong repair.
- */
-export function isUnambiguous(
-  { group }: Replica,
-  value: Pick<StoredValue, "revision" | "length" | "checksum">,
-): boolean {
-  const { compactedRevision, revision, files } = group.machine.store;
-  return (
-    compactedRevision <= value.revision && value.revision <= revision && files?.large.extentsOf(value).length === 1
-  );
 }
 
 function entryOf({ id, group }: Replica, logRepairs: LogRepairs | undefined, { index, term }: EntryId): Supplied {

@@ -6,21 +6,14 @@ import { displayKey } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
 import { type Entry, type EntryId, type Index, isRepairable, type Millis, type NodeId } from "../../../raft/mod.ts";
 import type { LogRepairs } from "../../../storage/mod.ts";
-import {
-  CommandCursor,
-  decodeTxn,
-  type NamedItem,
-  payloadCursor,
-  readOnce,
-  wrappedCommand,
-} from "../../../wire/mod.ts";
+import { CommandCursor, decodeTxn, type CopyItem, payloadCursor, readOnce, wrappedCommand } from "../../../wire/mod.ts";
 import type { Fetched, FetchFailure } from "./copy_fetcher.ts";
 import { mergeCopies } from "./merged_copies.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
 
 /** What the repairs of entries share with those of values. */
 export interface SharedRepairs {
-  fetch(item: NamedItem, done: (fetched: Fetched) => void): void;
+  fetch(item: CopyItem, done: (fetched: Fetched) => void): void;
   after(delayMs: Millis, callback: () => void): void;
   reportRepair(message: string, problem: string, source: NodeId | string): void;
   requestTransfer(problem: string): void;

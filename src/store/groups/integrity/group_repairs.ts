@@ -14,7 +14,7 @@ import { crc32 } from "../../../lib/checksum.ts";
 import { displayKey } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
 import { isRepairable, type Millis, type NodeId } from "../../../raft/mod.ts";
-import { featureLevels, type NamedItem } from "../../../wire/mod.ts";
+import { featureLevels, type CopyItem } from "../../../wire/mod.ts";
 import type { Extent, LargeValues, StoredValue, ValueRepairs } from "../../mod.ts";
 import type { CopyFetcher, Fetched, FetchFailure } from "./copy_fetcher.ts";
 import { EntryRepairs } from "./entry_repairs.ts";
@@ -157,7 +157,7 @@ export class GroupRepairs implements ValueRepairs {
     return this.ports.groups().zero.group.machine.store.level >= featureLevels.copies;
   }
 
-  private fetch(item: NamedItem, done: (fetched: Fetched) => void): void {
+  private fetch(item: CopyItem, done: (fetched: Fetched) => void): void {
     this.hasFetched = true;
     if (this.canFetch) this.fetcher.fetch(this.replica, item, done);
     else done({ from: null, failure: "corrupt", corruptCopies: [] });
@@ -173,8 +173,7 @@ export class GroupRepairs implements ValueRepairs {
       if (failure !== "compacted" || repair.waiters.some(({ waitsForPeers }) => waitsForPeers))
         this.markCorrupt(repair, failure);
       else this.releaseCompacted();
-      // Compatibility (0.5.0): a snapshot names the key of each value. The only voter must wait for an upgraded peer.
-      const needsSnapshot = !this.canFetch || (failure === "ambiguous" && isRepairable(this.replica.group.raft.view));
+      const needsSnapshot = !this.canFetch;
       if (needsSnapshot) this.requestTransfer(large, problemOf(repair));
       const isFinal = needsSnapshot || failure === "corrupt" || failure === "compacted" || large !== this.large;
       this.fail(repair, { isFinal });
@@ -205,8 +204,7 @@ export class GroupRepairs implements ValueRepairs {
       const { key, revision } = value;
       const fields = { space: spaceNameOf(this.replica, this.ports), key: displayKey(key), revision };
       const { logger } = this.ports;
-      if (failure === "ambiguous") logger.log("warn", "value cannot be fetched from a 0.5.0 node", fields);
-      else if (failure === "conflicting")
+      if (failure === "conflicting")
         logger.log("error", "members have different copies of a value", { ...fields, hint: "run proa doctor --scrub" });
       else logger.log("error", "value has no intact copy", fields);
     }

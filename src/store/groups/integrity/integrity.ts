@@ -67,6 +67,7 @@ export class Integrity {
     if (payload.status !== "request")
       return replica === null ? undefined : this.fetcher.onResponse(replica, from, payload);
     const item = requestedItem(payload);
+    if (item === null) return;
     const respond = (supplied: Supplied): void => {
       const response = encode(copyPayload, { ...supplied, item });
       if (!this.isStopped) transport.send([{ kind: "Copy", ...view.envelope(from), group, payload: response }]);
