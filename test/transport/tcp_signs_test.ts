@@ -6,20 +6,15 @@ import { freePort } from "../helpers/free_port.ts";
 import { frameOf, heartbeat } from "./frames.ts";
 import { connectRaw, listenRaw, pause, portOf, tcpNode, until, withBarePeer, withNode2 } from "./tcp_world.ts";
 
-test("the sender reconnects when the peer stops acknowledging received data", async () => {
+test.each(["stops acknowledging", "never acknowledges"])("the sender reconnects if the peer %s data", async (peer) => {
   await withBarePeer({ limits: { drainTimeoutMs: 100 }, paused: false }, async (node, sockets) => {
     node.send([heartbeat({ to: 2, round: 0 })]);
-    sockets[0]?.write(Uint8Array.of(0));
+    if (peer === "stops acknowledging") sockets[0]?.write(Uint8Array.of(0));
     for (let round = 1; sockets.length === 1; round++) {
       node.send([heartbeat({ to: 2, round })]);
       await pause(10);
     }
     await until(() => node.connected(2));
-    for (let round = 0; round < 30; round++) {
-      node.send([heartbeat({ to: 2, round })]);
-      await pause(10); // three times the limit: a peer that has never given a sign need not give one
-    }
-    expect(sockets.length).toBe(2);
   });
 });
 

@@ -36,8 +36,8 @@ interface Link {
   readonly sinceMs: number;
   /** Whether a message was sent on it. */
   isUsed: boolean;
-  /** Whether the peer has sent an acknowledgement. Compatibility (0.2.0): peers send none. */
-  sendsAcks: boolean;
+  /** Whether the peer has sent an acknowledgement. */
+  isAcknowledged: boolean;
   /** When the oldest unacknowledged message was sent; null if there is none. */
   unackedSinceMs: number | null;
 }
@@ -139,8 +139,8 @@ export class Dialer {
    */
   sweep(nowMs: number): void {
     if (this.socket === null || this.link === null) return;
-    const { queue, sendsAcks, unackedSinceMs } = this.link;
-    const isAckOverdue = sendsAcks && unackedSinceMs !== null && nowMs - unackedSinceMs > this.stallTimeoutMs;
+    const { queue, unackedSinceMs } = this.link;
+    const isAckOverdue = unackedSinceMs !== null && nowMs - unackedSinceMs > this.stallTimeoutMs;
     const isStuck = queue.stuckFor(this.stallTimeoutMs, nowMs);
     if (!isStuck && !isAckOverdue) return;
     this.timeoutMultiplier = Math.min(2 * this.timeoutMultiplier, timeoutMultiplierMax);
@@ -191,7 +191,7 @@ export class Dialer {
     this.isSuspect = false;
     this.logConnectionState(true, {});
     if (performance.now() - this.link.sinceMs > this.stallTimeoutMs) this.timeoutMultiplier = 1; // the connection has lasted
-    this.link.sendsAcks = true;
+    this.link.isAcknowledged = true;
     this.link.unackedSinceMs = null;
   }
 
@@ -209,7 +209,7 @@ export class Dialer {
     clearTimeout(this.timer);
     socket.setKeepAlive(true, keepAliveMs);
     const queue = new SendQueue(socket, this.options.clusterId);
-    this.link = { queue, sinceMs: performance.now(), isUsed: false, sendsAcks: false, unackedSinceMs: null };
+    this.link = { queue, sinceMs: performance.now(), isUsed: false, isAcknowledged: false, unackedSinceMs: null };
     this.options.counters.connectionsOpened++;
     this.wasUp = true;
     this.failure = "";
@@ -223,10 +223,10 @@ export class Dialer {
     const uptimeMs = this.link === null ? 0 : performance.now() - this.link.sinceMs;
     if (this.link === null) this.log("debug", "peer not reached", { reason });
     if (this.link === null && this.isSecure && !isConnectFailure(reason)) this.onTlsFailure(reason);
-    // Compatibility (0.1.0): peers close idle connections. The reconnect is immediate, so this is not logged.
+    // A peer at its connection limit closes unused connections first. The reconnect is immediate, so this is not logged.
     const isIdleClose = this.link !== null && !this.link.isUsed && isOrderly;
     if (!isIdleClose) this.logConnectionState(false, { reason });
-    if (this.link?.isUsed === true && !this.link.sendsAcks) this.isSuspect = true;
+    if (this.link?.isUsed === true && !this.link.isAcknowledged) this.isSuspect = true;
     this.socket = null;
     this.link = null;
     clearTimeout(this.timer);
