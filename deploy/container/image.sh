@@ -119,24 +119,13 @@ fill_root() {
 # Writes LICENSE and THIRD_PARTY_NOTICES of the executable $1 to the directory $2.
 add_proa_licenses() {
   case $1 in /*) program=$1 ;; *) program=./$1 ;; esac
-  status=0
   # A variable such as PROA_OUTPUT would change the format.
   # shellcheck disable=SC2016 # the inner shell expands it, because env would take a path with = for a variable
   env -i LD_LIBRARY_PATH="${LD_LIBRARY_PATH-}" /bin/sh -c 'exec "$0" version --licenses' "$program" \
-    >"$work/licenses" 2>"$work/errors" || status=$?
-  case $status in
-    0)
-      sed '/^=\{80\}$/,$d' "$work/licenses" >"$2/LICENSE"
-      sed '1,/^=\{80\}$/d' "$work/licenses" >"$2/THIRD_PARTY_NOTICES"
-      ;;
-    2) # Compatibility (0.6.0): it rejects the flag. The release's archive has LICENSE two directories above this script.
-      warn "$1 does not contain its licences; distribute the image with LICENSE and THIRD_PARTY_NOTICES of its release"
-      echo 'This version of proa does not contain its notices. See THIRD_PARTY_NOTICES in its release.' >"$2/THIRD_PARTY_NOTICES"
-      tree=$(dirname "$0")/../..
-      if [ -f "$tree/deploy/kubernetes/proa.yaml" ] && [ -f "$tree/LICENSE" ]; then cp "$tree/LICENSE" "$2/LICENSE"; fi
-      ;;
-    *) fail "$1 version --licenses exited with status $status: $(cat "$work/errors")" ;;
-  esac
+    >"$work/licenses" 2>"$work/errors" ||
+    fail "$1 version --licenses exited with status $?: $(cat "$work/errors")"
+  sed '/^=\{80\}$/,$d' "$work/licenses" >"$2/LICENSE"
+  sed '1,/^=\{80\}$/d' "$work/licenses" >"$2/THIRD_PARTY_NOTICES"
 }
 
 # Copies the licences of the libraries $1 to the root $2, under their paths on this machine, and writes an index.

@@ -80,18 +80,18 @@ async function unpackImage(directory: string, name: string, executable: string, 
 
 const imageReason = missing(["ldd", "dpkg-query"]);
 
-// The executable takes seconds to compress. Like proa 0.6.0, ls rejects --licenses with status 2.
+// The executable takes seconds to compress. In its place, echo prints its arguments as the licence.
 test.skipIf(imageReason !== null)(
-  `an image of an older executable has the licences of proa and of the C library, and is reproducible${leftOut(imageReason)}`,
+  `an image has the licences of its executable and of the C library, and is reproducible${leftOut(imageReason)}`,
   () =>
     inTempDirectory(async (directory) => {
-      const { share, index, stderr } = await unpackImage(directory, "first", "/bin/ls");
-      expect(stderr).toMatch(/^image.sh: warning: .* does not contain its licences.*\n$/);
-      expect(read(share, "doc/proa/LICENSE")).toBe(license);
+      const { share, index, stderr } = await unpackImage(directory, "first", "/bin/echo");
+      expect(stderr).toBe("");
+      expect(read(share, "doc/proa/LICENSE")).toBe("version --licenses\n");
       for (const path of ["doc/libc6/copyright", "common-licenses/LGPL-2.1"])
         expect(read(share, path)).toBe(read("/usr/share", path));
       expect(read(share, "doc/proa/LIBRARIES")).toMatch(/\/libc\.so\.6: libc6 \d/);
-      expect((await unpackImage(directory, "second", "/bin/ls")).index).toBe(index);
+      expect((await unpackImage(directory, "second", "/bin/echo")).index).toBe(index);
     }),
 );
 
@@ -99,7 +99,7 @@ test.skipIf(imageReason !== null)(`a library that no package owns causes a warni
   inTempDirectory(async (directory) => {
     fs.writeFileSync(join(directory, "dpkg-query"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
     const env = { PATH: `${directory}:${process.env["PATH"] ?? ""}` };
-    const { share, stderr } = await unpackImage(directory, "root", "/bin/ls", env);
+    const { share, stderr } = await unpackImage(directory, "root", "/bin/echo", env);
     expect(stderr).toMatch(/warning: .*no licence text.*\/libc\.so\.6/);
     expect(read(share, "doc/proa/LIBRARIES")).toMatch(/\/libc\.so\.6: unknown package; no licence text/);
   }),
