@@ -25,7 +25,6 @@ export function clusterSource(
   const download = async (space: string, onChunk: OnChunk): Promise<null> => {
     const http = client(space);
     const { clock } = http.platform;
-    // Compatibility (0.2.0): its nodes reject the parameter. They have no recipients.
     const query = { consistency, encryption: recipients.length > 0 ? "none" : null } as const;
     const request = requestOf("GET /v1/snapshot", { query });
     const read = (path: string): Promise<unknown> =>
@@ -41,7 +40,7 @@ export function clusterSource(
         ),
       });
     await read(pathInSpaces(request.path).replace("{space}", space)).catch((error: unknown) => {
-      if (space !== defaultSpace || !lacksSpaces(error)) throw error;
+      if (space !== defaultSpace || !isFromReplica(error)) throw error;
       return read(request.path);
     });
     return null;
@@ -59,20 +58,12 @@ export function clusterSource(
   };
 }
 
-/** Whether the route of a space was rejected by a replica of proa/raft, or by a build without spaces. */
-function lacksSpaces(error: unknown): boolean {
-  if (!(error instanceof ProaError)) return false;
-  return error.code === "UPGRADE_NEEDED" || (error.code === "INVALID_REQUEST" && error.reason === undefined);
+/** Whether the route of a space was rejected by a replica of proa/raft, which has no spaces. */
+function isFromReplica(error: unknown): boolean {
+  return error instanceof ProaError && error.code === "INVALID_REQUEST" && error.reason === undefined;
 }
 
 async function listSpaces(client: HttpClient, consistency?: "stale"): Promise<readonly string[]> {
-  try {
-    const { spaces } = await client.call("GET /v1/spaces", { query: { consistency } }, "list spaces");
-    return spaces.map(({ name }) => name).filter((name) => name !== defaultSpace);
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    if (error.code === "UPGRADE_NEEDED") return []; // a build without spaces
-    if (error.code === "INVALID_REQUEST" && consistency !== undefined) return listSpaces(client); // no stale listings yet
-    throw error;
-  }
+  const { spaces } = await client.call("GET /v1/spaces", { query: { consistency } }, "list spaces");
+  return spaces.map(({ name }) => name).filter((name) => name !== defaultSpace);
 }

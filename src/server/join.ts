@@ -164,7 +164,7 @@ export async function queryCluster(
   const deadline = clock.now() + timeoutMs;
   const client = await clientFor(settings, { endpoints, deadline, platform });
   const operationName = "join the cluster";
-  // Compatibility (0.1.0): nodes have only the status route, which requires a user once users are enabled.
+  // A replica of proa/raft has only the status route. On a store, that route requires a user once users are enabled.
   const { body, endpoint } = await client
     .read({ ...requestOf("GET /api/status", {}), operationName })
     .catch(async (error: unknown) => {
@@ -181,7 +181,7 @@ export async function queryCluster(
           return await client.read({ ...request, operationName });
         } catch (failure) {
           const code = failure instanceof ProaError ? failure.code : null;
-          if (code === "UNAUTHORIZED" || code === "NOT_FOUND") throw error;
+          if (code === "UNAUTHORIZED") throw error;
           // A node has just responded, so refused connections probably mean a restart. The client does not retry those.
           if (code !== "UNREACHABLE" || clock.now() + 2 * retryMs > deadline) throw failure;
         }

@@ -96,7 +96,6 @@ test("a directory of another cluster and an endpoint that is not a member are re
 
 for (const [status, code, reported] of [
   [401, "UNAUTHORIZED", "no such user"],
-  [404, "NOT_FOUND", "no such user"],
   [400, "INVALID_REQUEST", "the second error"],
 ] as const) {
   test(`joining a cluster with users reports the right error when the members request returns ${status}`, () =>

@@ -106,15 +106,13 @@ export class TokenSharing implements TokenPeers {
     lifetime.isUnconfirmed = !hasMajority && lifetime.expiresAt <= platform.wallTime();
   }
 
-  /**
-   * Returns whether the peer said what it knows. Compatibility (0.3.0): a node lacks the route and has nothing to say.
-   */
+  /** Returns whether the peer has responded with its expiries. */
   private async exchange(peer: Server, tokens: TokenExpiry[]): Promise<boolean> {
     const { router, access } = this.context;
     const options = { timeoutMs: peerTimeoutMs };
-    const { value, error } = await router.http.call(peer, "POST /v1/auth/expiries", { body: { tokens } }, options);
+    const { value } = await router.http.call(peer, "POST /v1/auth/expiries", { body: { tokens } }, options);
     access.slidingTokens.merge(tokenExpiries.safeParse(value).data?.tokens ?? []);
-    return value !== null || (error !== null && error.exit !== 3);
+    return value !== null;
   }
 
   private get peers(): readonly Server[] {

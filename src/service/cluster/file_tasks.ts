@@ -52,11 +52,8 @@ export async function verifyRemaining(
     .status()
     .alarms.flatMap(({ kind, node }) => (kind === "CORRUPT" ? node : []));
   const unverified = results.flatMap(({ id, state, reason, bypasses_cache }) => {
-    // Compatibility (0.5.0): the field is absent, and the scrub reads the cache.
-    if (state === "done" && bypasses_cache !== true) {
-      const scrub = bypasses_cache === undefined ? "the scrub of 0.5.0" : "the scrub";
-      return { id, reason: `${scrub} cannot bypass the page cache`, reads_cache: true };
-    }
+    if (state === "done" && bypasses_cache !== true)
+      return { id, reason: "the scrub cannot bypass the page cache", reads_cache: true };
     // A scrub that has found a value without an intact copy still waits for the members that are down.
     const delay = corrupt.includes(id) ? unrepaired : "the scrub has not finished in time";
     return state === "done" ? [] : { id, reason: reason ?? delay };
@@ -156,7 +153,7 @@ function onNodes(
   const waitMs = nodeTimeoutMs(remainingMs(call));
   const { peers } = node.status(groupZero);
   const { stalled_disks: stalled = [] } = node.health.status();
-  const resultOf = async (id: NodeId, recent = task.recent === true): Promise<NodeResult> => {
+  const resultOf = async (id: NodeId): Promise<NodeResult> => {
     // Both tasks wait for a sync on the event loop, so the node would stop responding.
     if (stalled.some((disk) => disk.node === id)) return { id, state: "failed", reason: "the disk is stalled" };
     if (id === node.id) {
@@ -169,13 +166,10 @@ function onNodes(
     const timeoutMs = Math.ceil(isInactive ? Math.min(waitMs, inactiveTimeoutMs) : waitMs);
     // The peer responds early, so that a distant or busy node that is still working is not taken for a silent one.
     const headers = { "x-proa-timeout-ms": String(Math.ceil(0.75 * timeoutMs)) };
-    const input = { body: { id: task.id, local: true, ...(recent && { recent }) }, headers };
+    const input = { body: { id: task.id, local: true, ...(task.recent === true && { recent: true }) }, headers };
     const { value, failure, error } = await router.http.call(server, task.route, input, { timeoutMs, space });
-    // Compatibility (0.5.0): the field is rejected, and the node scrubs again.
-    if (recent && error?.code === "INVALID_REQUEST") return resultOf(id, false);
-    const isOlderBuild = error?.code === "NOT_FOUND" || error?.code === "INVALID_REQUEST";
     const silence = failure === "no response" ? failure : `no response: ${failure}`;
-    const reason = isOlderBuild ? "the build is too old" : (error?.message ?? silence);
+    const reason = error?.message ?? silence;
     return value?.nodes.find((result) => result.id === id) ?? { id, state: "failed", reason };
   };
   return Promise.all(ids.toSorted((a, b) => a - b).map((id) => resultOf(id)));

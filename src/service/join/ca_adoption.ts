@@ -13,7 +13,6 @@ import { adoptedRecordPrefix, authorityIn, caRecord, type Records, rotationIn } 
 
 /** A forced rotation waits this long for all members, so that it does not leave out a running member. */
 const forceDelayMs = 2000;
-const probeTimeoutMs = 2000;
 
 /** Whether member `id` has recorded that it has a certificate of the CA in `records`. */
 export function hasCertificate(records: Records, id: NodeId): boolean {
@@ -43,10 +42,8 @@ export function adoptionChanges({ id, records }: NodeService, isSuperseded: bool
 }
 
 /** The members that have not confirmed the last step of a rotation. */
-export async function membersToAdopt(context: ServiceContext): Promise<readonly NodeId[]> {
-  const { node } = context;
-  const absent = await absentOlderMembers(context);
-  return membersOf(node).filter((id) => !hasAdopted(node.records, id) || absent.includes(id));
+export function membersToAdopt(node: NodeService): readonly NodeId[] {
+  return membersOf(node).filter((id) => !hasAdopted(node.records, id));
 }
 
 /** Whether the rotation may continue without the members `missing`. Every space must keep a majority. */
@@ -65,23 +62,6 @@ export function isEndDue({ node, platform }: ServiceContext): boolean {
   return platform.wallTime() >= (rotationIn(node.records)?.endsAt ?? Infinity);
 }
 
-/**
- * Compatibility (0.4.0): a member records its adoption as soon as it has new certificates, and is safe only once it has
- * applied the end of the old CA. It must therefore be running and current when that end is proposed. A leader of that
- * release waits for the same record of adoption.
- */
-async function absentOlderMembers(context: ServiceContext): Promise<readonly NodeId[]> {
-  const { node, router } = context;
-  if (!isEndDue(context) || !isOldCaSuperseded(context)) return [];
-  const older = node.servers.filter(
-    ({ id }) => hasAdopted(node.records, id) && !isRecorded(node.records, certificateRecord(id)),
-  );
-  // A node serves this route only after it has caught up with the leader.
-  const probes = older.map((server) => router.http.call(server, "GET /v1/join", {}, { timeoutMs: probeTimeoutMs }));
-  const results = await Promise.all(probes);
-  return older.filter((_, at) => results[at]?.value === null).map(({ id }) => id);
-}
-
 function membersOf(node: NodeService): readonly NodeId[] {
   return memberIds(node.status(groupZero).members);
 }
@@ -98,12 +78,12 @@ function revisionOfCa(records: Records): string {
   return String(records.get(caRecord)?.revision ?? 0);
 }
 
-/** The leaders of all releases wait for this record. */
+/** The leader waits for this record of each member before it ends the old CA. */
 function adoptionRecord(id: NodeId): string {
   return `${adoptedRecordPrefix}${id}`;
 }
 
-/** Has the same prefix, so that the leaders of all releases delete it. */
+/** Has the same prefix, so that the leader deletes both records together. */
 function certificateRecord(id: NodeId): string {
   return `${adoptedRecordPrefix}${id}/certificate`;
 }

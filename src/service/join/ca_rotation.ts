@@ -76,10 +76,9 @@ export async function finishRotation(call: Call): Promise<void> {
   const { context } = call;
   const { node } = context;
   if (!isEndDue(context) || !node.isEstablishedLeader(groupZero)) return;
-  // Checked first, so that the members that respond have applied the records that supersede the old CA.
   if (!isOldCaSuperseded(context)) return;
-  const waiting = await membersToAdopt(context);
-  if (!isEndDue(context) || !mayLeaveOut(context, waiting)) return;
+  const waiting = membersToAdopt(node);
+  if (!mayLeaveOut(context, waiting)) return;
   const { records } = node;
   const exposedBy = waiting.filter((id) => hasCertificate(records, id));
   const authority = requireAuthority(records);
@@ -93,10 +92,10 @@ export async function finishRotation(call: Call): Promise<void> {
   ]);
 }
 
-async function caStatus(context: ServiceContext): Promise<Json<"caStatus">> {
+function caStatus(context: ServiceContext): Json<"caStatus"> {
   const { node } = context;
   const { fingerprintOf } = context.platform.cryptography;
-  const unconfirmed = await membersToAdopt(context);
+  const unconfirmed = membersToAdopt(node);
   const { cert, previous, unknownTo = [], missedBy = [], exposedBy = [] } = authorityToRotate(node);
   // The other members cannot confirm before these have their certificates.
   const lacking = unconfirmed.filter((id) => !hasCertificate(node.records, id));
