@@ -22,10 +22,7 @@ export function stepFollower(
   assert(follower.leader === null || follower.leader === message.from, "two leaders in one term");
   if (follower.leader === null) state.emit({ kind: "leader-followed", facts: { leader: message.from } });
   follower.leader = message.from;
-  if (message.kind === "Heartbeat") {
-    const { leaseMs = state.options.electionTimeoutMs } = message;
-    state.leasedUntil = Math.max(state.leasedUntil, state.now + leaseMs);
-  }
+  if (message.kind === "Heartbeat") state.leasedUntil = Math.max(state.leasedUntil, state.now + message.leaseMs);
   state.onLeaderContact(message.from);
   switch (message.kind) {
     case "AppendEntries":

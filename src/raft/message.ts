@@ -124,11 +124,8 @@ export interface Heartbeat extends Envelope {
   /** Unique to each round, so that an older acknowledgement cannot confirm a read (rule R2). */
   readonly round: number;
   readonly session: number;
-  /**
-   * For how many whole milliseconds the receiver must not vote (rule R4). Compatibility (0.1.0): leaders omit it and
-   * rely on the receiver's election timeout.
-   */
-  readonly leaseMs?: number;
+  /** For how many whole milliseconds the receiver must not vote (rule R4). */
+  readonly leaseMs: number;
   /** Whether the leader proposes to quiesce; it stops sending once all agree. Only for spaces other than `default`. */
   readonly quiescent?: boolean;
 }

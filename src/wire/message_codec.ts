@@ -82,10 +82,7 @@ const outcome: Part<AppendEntriesResponse["outcome"]> = {
   },
 };
 
-/**
- * A heartbeat carries its session in the low 32 bits of a field, and `leaseMs + 1` in the high bits.
- * Compatibility (0.1.0): nodes drop the connection on an additional field, but they echo this field unchanged.
- */
+/** A heartbeat carries its session in the low 32 bits of a field, and `leaseMs + 1` in the high bits. */
 const sessionRange = 2 ** 32;
 
 const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { kind: K }>> } = {
@@ -203,25 +200,26 @@ function readAppendEntries(envelope: Envelope, fields: FieldReader, bytes: Entry
 }
 
 function writeHeartbeat(fields: Field[], message: Heartbeat): void {
-  const { commitIndex, round, session, leaseMs = -1 } = message;
+  const { commitIndex, round, session, leaseMs } = message;
   fields.push(commitIndex, round, (leaseMs + 1) * sessionRange + session);
   quiescent.write(fields, message.quiescent);
 }
 
 function readHeartbeat(envelope: Envelope, fields: FieldReader): Heartbeat {
   const [commitIndex, round, packed] = [fields.integer(), fields.integer(), fields.integer()];
+  if (packed < sessionRange) throw new CorruptError("a heartbeat without a lease duration");
   return {
     ...envelope,
     kind: "Heartbeat",
     commitIndex,
     round,
     session: packed % sessionRange,
-    ...(packed >= sessionRange && { leaseMs: Math.floor(packed / sessionRange) - 1 }),
+    leaseMs: Math.floor(packed / sessionRange) - 1,
     ...(quiescent.read(fields) === true && { quiescent: true }),
   };
 }
 
-/** `needsRepair` follows a `quiescent` that is false. Compatibility (0.3.0): both are omitted unless one is true. */
+/** `needsRepair` follows a `quiescent` that is false. Both are omitted unless one is true. */
 function writeHeartbeatResponse(fields: Field[], message: HeartbeatResponse): void {
   fields.push(message.round, message.session, message.boot);
   if (message.needsRepair === true) fields.push(false, true);
@@ -229,7 +227,7 @@ function writeHeartbeatResponse(fields: Field[], message: HeartbeatResponse): vo
 }
 
 function readHeartbeatResponse(envelope: Envelope, fields: FieldReader): HeartbeatResponse {
-  const [round, session, boot] = [fields.integer(), fields.integer() % sessionRange, fields.integer()];
+  const [round, session, boot] = [fields.integer(), fields.integer(), fields.integer()];
   const message = { ...envelope, kind: "HeartbeatResponse", round, session, boot } as const;
   if (!fields.hasMore) return message;
   if (fields.flag()) return { ...message, quiescent: true };

@@ -120,7 +120,7 @@ test("figure 2, all servers: a higher term in any message but a pre-vote convert
     { kind: "RequestVote", ...solo.from(2, 9), lastLog: none, transfer: true },
     { kind: "RequestVoteResponse", ...solo.from(2, 9), granted: false },
     { kind: "RequestPreVoteResponse", ...solo.from(2, 9), granted: false, campaignTerm: 2 },
-    { kind: "Heartbeat", ...solo.from(2, 9), commitIndex: 0, round: 1, session: 1 },
+    { kind: "Heartbeat", ...solo.from(2, 9), commitIndex: 0, round: 1, session: 1, leaseMs: 0 },
     { kind: "HeartbeatResponse", ...solo.from(2, 9), round: 0, session: 1, boot: 1 },
   ];
   const count = later(new Solo()).length;
@@ -147,7 +147,7 @@ test("figure 2, followers: heartbeats and granted votes reset the election timer
   const solo = new Solo();
   for (let i = 0; i < 30; i++) {
     solo.tick(900);
-    solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: i + 1, session: 1 });
+    solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: i + 1, session: 1, leaseMs: 0 });
   }
   expect(solo.raft.view.role.kind).toBe("follower");
   solo.tick(1900);
@@ -293,7 +293,7 @@ test("§5.2: election timeouts are randomized between 1x and 2x, per reset and p
   const drawn = new Set<number>();
   const solo = new Solo();
   for (let round = 1; round <= 300; round++) {
-    solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round, session: 1 });
+    solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round, session: 1, leaseMs: 0 });
     const wait = solo.raft.deadline - solo.now;
     expect(wait).toBeGreaterThanOrEqual(1000);
     expect(wait).toBeLessThanOrEqual(2000);

@@ -22,7 +22,7 @@ function follower(gapMs = heartbeatMs, messages = 30): Solo {
 }
 
 function hear(solo: Solo, round: number): void {
-  solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round, session: 1 });
+  solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round, session: 1, leaseMs: 0 });
 }
 
 /** A leader of three whose followers answer every `gapMs`; `silent` milliseconds ago for the last time. */
@@ -82,7 +82,7 @@ test("E7 the gap between two leaders does not extend the election timeout", () =
   const solo = new Solo({ limits });
   for (let term = 1; term < 20; term++) {
     solo.now += lateMs;
-    solo.step({ kind: "Heartbeat", ...solo.from(2, term), commitIndex: 0, round: 1, session: 1 });
+    solo.step({ kind: "Heartbeat", ...solo.from(2, term), commitIndex: 0, round: 1, session: 1, leaseMs: 0 });
   }
   expect(patienceOf(solo)).toBeLessThanOrEqual(2 * timeoutMs);
 });

@@ -202,7 +202,7 @@ test("P13 a committed binding rejects appends, removals and TimeoutNow from anot
   const foreign = solo.from(3, 9, 31);
   for (const message of [
     append(foreign, { previous: { index: 1, term: 1 }, terms: [9] }),
-    { kind: "Heartbeat", ...foreign, commitIndex: 0, round: 1, session: 1 },
+    { kind: "Heartbeat", ...foreign, commitIndex: 0, round: 1, session: 1, leaseMs: 0 },
     { kind: "TimeoutNow", ...foreign },
     { kind: "Removed", ...foreign },
   ] as const)

@@ -52,7 +52,7 @@ test("E2 a follower grants votes again one election timeout after the last leade
   ] as const) {
     const solo = new Solo();
     solo.tick(500);
-    solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1 });
+    solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1, leaseMs: 0 });
     solo.take();
     solo.now += silence;
     const request: Message = { kind: "RequestVote", ...solo.from(3, 2), lastLog: none, transfer: false };
@@ -97,7 +97,7 @@ test("E3 a pre-vote request does not change the receiver's state", () => {
 
 test("E3 a pre-candidate keeps its term and vote, and clears its leader", () => {
   const solo = new Solo({ autoDisk: false });
-  solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1 });
+  solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1, leaseMs: 0 });
   solo.complete();
   expect(solo.raft.view.leader).toBe(2);
   solo.tick(2000);
@@ -158,7 +158,7 @@ test("E4 appends, heartbeats, votes and pre-votes with a stale term get the curr
   const past = 3;
   const messages = (solo: Solo): readonly Message[] => [
     append(solo.from(2, past), { previous: none }),
-    { kind: "Heartbeat", ...solo.from(2, past), commitIndex: 0, round: 1, session: 1 },
+    { kind: "Heartbeat", ...solo.from(2, past), commitIndex: 0, round: 1, session: 1, leaseMs: 0 },
     { kind: "RequestVote", ...solo.from(2, past), lastLog: none, transfer: false },
     { kind: "RequestPreVote", ...solo.from(2, past), lastLog: none },
   ];
@@ -238,7 +238,7 @@ test("E7 a leader with a stale term does not prevent followers from campaigning"
   const solo = new Solo({ hardState: { term: 5, vote: null } });
   for (let ms = 0; ms <= 2000; ms += 100) {
     solo.tick(100);
-    solo.step({ kind: "Heartbeat", ...solo.from(2, 4), commitIndex: 0, round: ms, session: 1 });
+    solo.step({ kind: "Heartbeat", ...solo.from(2, 4), commitIndex: 0, round: ms, session: 1, leaseMs: 0 });
     solo.step(append(solo.from(2, 4), { previous: none }));
   }
   expect(solo.raft.view.role.kind).toBe("preCandidate");
@@ -257,7 +257,7 @@ test("E7 a rejected vote request does not reset the election timer, even with a 
 test("E7 a granted vote or a message from the leader resets the election timer", () => {
   const messages: ((solo: Solo) => Message)[] = [
     (solo) => ({ kind: "RequestVote", ...solo.from(2, 4), lastLog: { index: 1, term: 3 }, transfer: false }),
-    (solo) => ({ kind: "Heartbeat", ...solo.from(2, 3), commitIndex: 0, round: 1, session: 1 }),
+    (solo) => ({ kind: "Heartbeat", ...solo.from(2, 3), commitIndex: 0, round: 1, session: 1, leaseMs: 0 }),
     (solo) => append(solo.from(2, 3), { previous: { index: 9, term: 3 } }), // refused, but it is the leader
   ];
   for (const make of messages) {
@@ -317,7 +317,7 @@ test("E7 a candidate reverts to follower only once a majority has rejected it", 
 
 test("E8 a learner never campaigns but responds to vote requests", () => {
   const solo = new Solo({ learner: true });
-  solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1 });
+  solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1, leaseMs: 0 });
   solo.take();
   for (let i = 0; i < 10; i++) solo.tick(2000);
   solo.step({ kind: "TimeoutNow", ...solo.from(2, 1) });

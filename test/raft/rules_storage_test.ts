@@ -75,7 +75,14 @@ test("P1 a candidate persists its own vote before it counts that vote or request
 
 test("P1 heartbeat and pre-vote responses wait for the term to be persisted, but not for entries", () => {
   const solo = new Solo({ autoDisk: false });
-  const heartbeat: Message = { kind: "Heartbeat", ...solo.from(2, 3), commitIndex: 0, round: 1, session: 1 };
+  const heartbeat: Message = {
+    kind: "Heartbeat",
+    ...solo.from(2, 3),
+    commitIndex: 0,
+    round: 1,
+    session: 1,
+    leaseMs: 0,
+  };
   expect(solo.answers(heartbeat)).toEqual([]);
   expect(solo.answers({ kind: "RequestPreVote", ...solo.from(3, 2), lastLog: none })).toEqual([]);
   solo.complete();
@@ -184,7 +191,7 @@ test("P3 a log with an entry above the stored term is rejected at startup", () =
 
 test("P4 a vote survives step-downs and restarts within its term", () => {
   const cluster = new Cluster({ voters: 5, pasts: { 2: { term: 7, vote: 1 } } });
-  cluster.step({ kind: "Heartbeat", ...route(3, 2, 7), commitIndex: 0, round: 1, session: 1 });
+  cluster.step({ kind: "Heartbeat", ...route(3, 2, 7), commitIndex: 0, round: 1, session: 1, leaseMs: 0 });
   cluster.restart(2);
   cluster.step({ kind: "RequestVote", ...route(4, 2, 7), lastLog: none, transfer: false });
   expect(cluster.pool.at(-1)).toEqual({ kind: "RequestVoteResponse", ...route(2, 4, 7), granted: false });
@@ -297,7 +304,7 @@ test("P14 committed entries are delivered in bounded batches, and appliedIndex c
 test("P15 after a restart, a leader's commit index beyond the log is capped at the last index", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1, 1, 1, 1], boot: 2 });
   expect(solo.raft.view.log.commitIndex).toBe(0);
-  solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 9, round: 1, session: 1 });
+  solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 9, round: 1, session: 1, leaseMs: 0 });
   expect(solo.raft.view.log.commitIndex).toBe(7);
   solo.step(append(solo.from(2, 1), { previous: { index: 7, term: 1 }, terms: [1, 1], commitIndex: 9 }));
   expect(solo.raft.view.log.commitIndex).toBe(9);

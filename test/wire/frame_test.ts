@@ -161,8 +161,13 @@ describe("a frame", () => {
   });
 });
 
+test("a heartbeat without a lease duration is corrupt", () => {
+  const heartbeat = { kind: "Heartbeat", ...route, term: 1, commitIndex: 0, round: 1, session: 1 } as const;
+  expect(fateOf(frameOf({ ...heartbeat, leaseMs: -1 }))).toBe("corrupt");
+});
+
 describe("foreign frames", () => {
-  const heartbeat: Message = { kind: "Heartbeat", ...route, term: 1, commitIndex: 0, round: 1, session: 1 };
+  const heartbeat: Message = { kind: "Heartbeat", ...route, term: 1, commitIndex: 0, round: 1, session: 1, leaseMs: 0 };
 
   test("a frame of another protocol is foreign", () => {
     expect(fateOf(changed(heartbeat, (view) => view.setUint16(4, 0x4745)))).toEqual({

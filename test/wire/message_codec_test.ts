@@ -1,4 +1,4 @@
-/** The numbers and fields of messages, as 0.3.0 sends them. */
+/** The numbers and fields of messages, as the previous release sends them. */
 import { expect, test } from "bun:test";
 import type { Message, MessageKind } from "../../src/raft/mod.ts";
 import { fieldsOf, kindNumber } from "../../src/wire/message_codec.ts";

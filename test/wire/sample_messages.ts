@@ -137,7 +137,6 @@ export function sampleMessages({ from, to }: { readonly from: number; readonly t
     },
     { kind: "InstallSnapshotResponse", ...route, term: 8, session: 4, boot: 3, index: largest, received: largest },
     { kind: "InstallSnapshotResponse", ...route, term: 8, session: 4, boot: 3, index: 9, received: null },
-    { kind: "Heartbeat", ...route, term: 8, commitIndex: 0, round: 1, session: 2 },
     { kind: "Heartbeat", ...route, term: 8, commitIndex: 0, round: 1, session: 2, leaseMs: 0 },
     { kind: "Heartbeat", ...route, term: 8, commitIndex: 0, round: 1, session: 2, leaseMs: 400 },
     { kind: "HeartbeatResponse", ...route, term: 8, round: 1, session: 2, boot: 1 },

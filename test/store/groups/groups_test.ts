@@ -234,6 +234,7 @@ describe("quiescence of idle spaces (rule G3)", () => {
       from: leader.id,
       directory: leader.id,
       term,
+      leaseMs: 0,
       quiescent: true,
     } as const;
     cluster.crash(leader.id);

@@ -54,7 +54,18 @@ function nodeAlone(voters: readonly number[], store = new Store()) {
 }
 
 function heartbeat(round: number): Heartbeat {
-  return { kind: "Heartbeat", group: 0, directory: 0, from: 2, to: 1, term: 1, commitIndex: 0, round, session: 1 };
+  return {
+    kind: "Heartbeat",
+    group: 0,
+    directory: 0,
+    from: 2,
+    to: 1,
+    term: 1,
+    commitIndex: 0,
+    round,
+    session: 1,
+    leaseMs: 0,
+  };
 }
 
 test("X2 after a long pause, a follower processes queued messages before its election timer", () => {

@@ -122,7 +122,7 @@ const eventually = (what: string, condition: () => boolean): Promise<void> =>
 function takeover(from: number, clusterId: string): Uint8Array {
   const envelope = { group: 0, directory: from, from, to: 1, term: 1000 };
   const messages: Message[] = [
-    { kind: "Heartbeat", ...envelope, commitIndex: 0, round: 1, session: 1 },
+    { kind: "Heartbeat", ...envelope, commitIndex: 0, round: 1, session: 1, leaseMs: 0 },
     { kind: "Removed", ...envelope },
   ];
   const writer = new ByteWriter();
