@@ -7,21 +7,22 @@ import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 
-test("a running member follows a peer to its updated URL", () =>
+test.each([{ ids: [2] }, { ids: [1, 2] }])("the members follow the updated URLs of $ids", ({ ids }) =>
   inTempDirectory(async (directory) => {
-    const [etcd1 = 0, etcd2 = 0, ...ports] = await freePorts(7);
-    const [peer1, service1, peer2 = "", service2, moved = ""] = ports.map((port) => `127.0.0.1:${port}`);
-    const start = (id: number, peer: string): Promise<NodeHandle> =>
+    const [etcd1 = 0, etcd2 = 0, ...ports] = await freePorts(8);
+    const [peer1, service1, peer2, service2, ...moved] = ports.map((port) => `127.0.0.1:${port}`);
+    /** A member is told only its own new address. */
+    const start = (id: number, own?: string): Promise<NodeHandle> =>
       startNode({
         id,
-        servers: `1,${peer1},${service1};2,${peer},${service2}`,
+        servers: `1,${(id === 1 && own) || peer1},${service1};2,${(id === 2 && own) || peer2},${service2}`,
         data: join(directory, String(id)),
         etcdPort: id === 1 ? etcd1 : etcd2,
         etcd: { name: `infra${id}` },
       });
     const first = { url: `http://127.0.0.1:${etcd1}` };
     const hasQuorum = async (): Promise<boolean> => "header" in (await post(first, "kv/put", { key: "YQ==" }));
-    const nodes = [await start(1, peer2), await start(2, peer2)];
+    const nodes = [await start(1), await start(2)];
     try {
       await until("the cluster has a quorum", hasQuorum);
       await using client = connect({ endpoints: [service1 ?? ""], timeoutMs: 30_000 });
@@ -29,14 +30,16 @@ test("a running member follows a peer to its updated URL", () =>
         (await client.admin.members()).servers.every(({ name }) => name !== undefined),
       );
       expect(await client.admin.idsOf(["INFRA2", "infra1"])).toEqual([1, 2]);
-      const peerURLs = [`http://${moved}`];
-      expect(await post(first, "cluster/member/update", { ID: 2, peerURLs })).toMatchObject({
-        members: [{ name: "infra1" }, { peerURLs }],
-      });
-      await nodes.pop()?.stop();
-      nodes.push(await start(2, moved));
+      for (const ID of ids) {
+        const peerURLs = [`http://${moved[ID - 1]}`];
+        const { members } = await post(first, "cluster/member/update", { ID, peerURLs });
+        expect(members[ID - 1]).toMatchObject({ name: `infra${ID}`, peerURLs });
+      }
+      for (const id of ids) await nodes[id - 1]?.stop();
+      for (const id of ids) nodes[id - 1] = await start(id, moved[id - 1]);
       await until("the cluster has a quorum again", hasQuorum);
     } finally {
       await Promise.all(nodes.map((node) => node.stop()));
     }
-  }));
+  }),
+);

@@ -101,8 +101,8 @@ export class MemberReconciler {
   }
 
   /**
-   * Follows a member to its updated URL. Compatibility (0.2.0): members do not announce their moves. Returns whether
-   * the address in use is current.
+   * Follows a member to its updated URL. If all members move at once, none can tell another its new address. Returns
+   * whether the address in use is current.
    */
   private async follow({ id, replicate: old, service: oldService }: Server): Promise<boolean> {
     const { node, followMember } = this.service;
