@@ -1,8 +1,8 @@
 /**
- * Decides whether a replica encodes `Buffer` and `undefined` exactly. Compatibility (0.2.0): replicas decode those
- * bytes as other values, so its clusters keep the plain encoding. They keep it after the upgrade too: their programs
- * may rely on it, a request id identifies its command by the bytes, and a replica that is rolled back replays the log.
- * Decoding never depends on this.
+ * Decides whether a replica encodes `Buffer` and `undefined` exactly. Decoding never depends on this.
+ *
+ * Format (0.2.0): the log holds commands in the plain encoding. Such a cluster keeps that encoding, because its program
+ * may rely on it, and a request id identifies its command by the bytes.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -61,8 +61,8 @@ export class ValueEncoding {
   private recorded(): boolean | null {
     const stored = readCodecRecord(this.data);
     if (stored !== null) return stored.exact_values;
-    // Compatibility (0.2.0): only later releases write the security file at every start. A new or restored directory
-    // lacks it too, but no leader has recorded the directories of its members.
+    // Format (0.2.0): a directory has neither that record nor a security file. A new or restored directory
+    // lacks both too, but no leader has recorded the directories of its members.
     const { membership } = this.node.group.raft.view;
     return membership.directories.length > 0 && !existsSync(join(this.data, securityFile)) ? false : null;
   }
@@ -89,5 +89,5 @@ export class ValueEncoding {
 }
 
 function isPlain(report: NodeReport): boolean {
-  return "exact_values" in report ? report.exact_values === false : report.version.startsWith("0.2.");
+  return "exact_values" in report && report.exact_values === false;
 }
