@@ -187,7 +187,7 @@ read_unit() {
       case $line in
         ExecStart=* | 'ExecStart '*) unit_start=${line#*=} ;;
         '# Written by proa node install for "'*'".') unit_data=${line#*\"} unit_data=${unit_data%\".} ;;
-        # Compatibility (0.5.0): its units and those of 0.4.0 lack this line, and need an update.
+        # Format (0.5.0): a unit of that release or an earlier one lacks this line, and needs an update.
         DefaultDependencies=no) unit_is_current=yes ;;
         Alias=*) case " ${line#*=} " in *" $unit.service "*) return 1 ;; esac ;;
       esac

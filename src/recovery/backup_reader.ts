@@ -29,7 +29,7 @@ interface BackupReaders<T> {
 
 interface Origin {
   readonly clusterId: string;
-  /** Unknown if the node no longer listed the space. Compatibility (0.1.0): its files record only the group. */
+  /** Unknown if the node no longer listed the space. Format (0.1.0): a backup file records only the group. */
   readonly space: string | undefined;
   readonly group: GroupId;
 }

@@ -33,7 +33,7 @@ const protectionsKey = "etcd.protections";
 const servicePortKey = "etcd.service_port";
 
 /**
- * Compatibility (0.4.0): the order of the keys in the file. A node starts on a full disk only if the file needs no change,
+ * Format (0.4.0): the order of the keys in security.json. A node starts on a full disk only if the file needs no change,
  * also after an upgrade or a rollback. A new setting needs no entry here.
  */
 const releasedOrder: readonly NodeSettingName[] = [
@@ -254,7 +254,7 @@ type SecurityRecord = Readonly<Record<string, unknown>>;
 
 function protectionsIn({ [protectionsKey]: text, "tls.ca": ca }: SecurityRecord): Protection[] {
   const names = String(text).split(",");
-  // Compatibility (0.2.0): it was not listed.
+  // Format (0.2.0): security.json does not list this protection.
   if (names.includes("peer TLS") && ca !== undefined) names.push("peer certificates");
   return (Object.keys(flagsByProtection) as Protection[]).filter((name) => names.includes(name));
 }
@@ -263,7 +263,7 @@ function protectionsIn({ [protectionsKey]: text, "tls.ca": ca }: SecurityRecord)
 function readRecord(data: string): SecurityRecord {
   const parse = ({ settings, start }: SecurityRecord): SecurityRecord | undefined => {
     if (!isRecord(settings)) return undefined;
-    // Files of 0.7.0 have this setting in the record of the start.
+    // Format (0.7.0): security.json has this setting in the record of the start.
     return isRecord(start) && start["insecure"] === true ? { insecure: "true", ...settings } : settings;
   };
   return (hasIdentity(data) ? readSecurityFile(data, parse) : null) ?? {};

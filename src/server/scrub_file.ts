@@ -15,7 +15,10 @@ interface StoredRecord {
 const noRecord: ScrubRecord = { last: null, running: null };
 const passFields = ["startedAt", "endedAt", "bytes", "repaired", "unrepaired"];
 
-/** A file that cannot be read or written is ignored. So is the record of other data, as after a recovery by 0.4.0. */
+/**
+ * A file that cannot be read or written is ignored. So is the record of other data.
+ * Format (0.4.0): a recovered directory keeps the record of the data that it has replaced.
+ */
 export function scrubScheduleOf(directory: string, directoryNumber: number): ScrubSchedule {
   const path = join(directory, scrubFile);
   const json = parseJson(Buffer.from(unlessFailed(() => readStateFile(path)) ?? ""));
@@ -24,7 +27,7 @@ export function scrubScheduleOf(directory: string, directoryNumber: number): Scr
     record: isScrubRecord(json) && json.directory === directoryNumber ? recordOf(json) : noRecord,
     save({ last, running }) {
       const passes = { last: last && countsOf(last), running: running && countsOf(running) };
-      // Compatibility (0.6.0): it removes this field, but would keep a field of the running pass as it continues that pass.
+      // Format (0.6.0): the file lacks this field, so its passes count as not judged.
       const proven = { last: last?.isProven ?? null, running: running?.isProven ?? null };
       const text = `${JSON.stringify({ format: 1, directory: directoryNumber, ...passes, proven })}\n`;
       unlessFailed(() => writeStateFile(path, text));

@@ -19,7 +19,7 @@ import { looksDecayed } from "./checks/decay.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** Compatibility (0.5.0): nodes change these fields and keep the checksum. */
+/** Format (0.5.0): these fields of security.json may have changed since its checksum was written. */
 const uncheckedFields = ["has_privileged_port", "backup_to"];
 
 /** Null if there is no record. Throws DATA_CORRUPT if neither file can be read, or if `parse` rejects the record. */
@@ -51,10 +51,7 @@ export function writeSecurityFile(data: string, text: string): void {
   }
 }
 
-/**
- * Adds a checksum of the whole record to its field `start`. Compatibility (0.5.0): on a full disk, a node keeps that field as
- * it is, and could not start if it had to remove another one.
- */
+/** Adds a checksum of the whole record to its field `start`. */
 export function withChecksum(text: string): string {
   const json = parseJson(Buffer.from(text));
   if (!isRecord(json) || !isRecord(json["start"])) return text;

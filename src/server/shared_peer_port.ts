@@ -1,9 +1,9 @@
 /**
  * Serves the requests of the service port on the peer port, so that a member of `proa etcd` needs only the ports of etcd.
  *
- * The log stores a service address for every member, because `proa node start` uses it. Compatibility (0.2.0): so does
- * `proa etcd`. A member opens that port only if it has had it before, if the operator asks for it, or if a peer needs
- * it.
+ * The log stores a service address for every member, because `proa node start` uses it. A member opens that port only if
+ * it has had it before, if the operator asks for it, or if a peer needs it.
+ * Format (0.2.0): a data directory of `proa etcd` has had that port.
  */
 import type { Socket } from "node:net";
 import type { NodeId, Server } from "../raft/mod.ts";

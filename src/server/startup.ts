@@ -471,6 +471,6 @@ export function admitsFormerPeer(message: Message, stateOf: (group: GroupId) => 
   if (state.leader === from && state.term === term) return true; // a removed leader is transferring leadership
   if (group === 0) return allowedKinds.has(kind);
   const { voters, outgoing } = state.committedMembership;
-  // Compatibility (0.1.0): a leader may remove a node that votes in a space.
+  // Format (0.1.0): the log may remove a node that still votes in a space.
   return voters.includes(from) || outgoing.includes(from);
 }

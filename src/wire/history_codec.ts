@@ -79,7 +79,7 @@ const optionalAnnotation = codec<Annotation | null>(
 /** The versions of a key, and the author of each. */
 export type AuthoredHistoryResponse = HistoryResponse & {
   readonly authors: readonly string[];
-  /** One for each version. Compatibility (0.6.0): empty if no version has one, because a node rejects further bytes. */
+  /** One for each version, or empty if no version has one. */
   readonly annotations: readonly (Annotation | null)[];
 };
 const authoredHistoryBody = fields({

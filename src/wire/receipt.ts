@@ -29,7 +29,7 @@ export function writeLegacyFingerprint(writer: ByteWriter, fingerprint: number):
   writeLease(writer, { kind: "renew", id: fingerprintLeaseIdMin + fingerprint });
 }
 
-/** Separates the results from the receipt. Compatibility (0.1.0): below feature level 4, a mark takes its place. */
+/** Separates the results from the receipt. Format (0.1.0): in an entry below feature level 4, a mark takes its place. */
 export function readStoredResponse(stored: Uint8Array): StoredResponse {
   if (stored.length === 0) return { results: stored, origin: null };
 

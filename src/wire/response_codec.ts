@@ -6,7 +6,7 @@
  *     body for a range       u8 more, u32 count, items: u16 keyLength, key, key state, u32 valueLength, value
  *     body for the settings  settings (settings_codec)
  *     body, if the requested revision is unavailable   u53 asked, u53 compactedRevision,
- *                            [u8 1 if a restore skipped it]. Compatibility (0.3.0): clients ignore it
+ *                            [u8 1 if a restore skipped it]
  *     key state              u53 createRevision, u53 modRevision, u53 version, u53 lease
  *
  * The other bodies are field tables.

@@ -41,10 +41,7 @@ export interface RpcRequestHeader {
   readonly count: number;
   /** A delegation token that identifies the user of a forwarded request, if the cluster has users. */
   readonly proof?: string;
-  /**
-   * Allows values and transactions as large as the etcd API can store. Compatibility (0.3.0): nodes reject such a frame.
-   * Compatibility (0.5.0): nodes allow only the values.
-   */
+  /** Allows values and transactions as large as the etcd API can store. */
   readonly hasLargeValue?: boolean | undefined;
 }
 
@@ -103,7 +100,7 @@ export function writeRequestHeader(
   assert(header.hops >= 0 && header.hops <= 0xff, "hops out of range");
   writer.u8(rpcVersion);
   const { proof } = header;
-  // Compatibility (0.3.0): a forwarded request has the higher limit without the flag, which a leader may reject.
+  // A forwarded request has the higher limit without the flag.
   const large = header.hasLargeValue === true && header.hops === 0 ? flagLargeValue : 0;
   writer.u8(requestKinds.indexOf(header.kind) | large | (proof === undefined ? 0 : flagDelegationToken));
   writer.u8(consistencies.indexOf(header.consistency));

@@ -27,10 +27,7 @@ const statusTimeoutMs = 1000;
 const publishingMs = { max: 1000, step: 10 };
 
 export class EtcdMembers {
-  /**
-   * The etcd addresses of members without a record. A member without an etcd port has none. Compatibility (0.1.0): nor
-   * has any member.
-   */
+  /** The etcd addresses of members without a record. A member without an etcd port has none. */
   private readonly addressCache = new Map<number, { readonly address: string | null; readonly at: number }>();
   private role: (Pick<NodeService, "records" | "servers"> & { readonly isLearner: boolean }) | null = null;
 

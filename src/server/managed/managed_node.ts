@@ -146,7 +146,7 @@ export class ManagedNode {
     try {
       await this.state.maintenance.renewCertificates();
       const member = pki.readMember();
-      if (member !== null) pki.writeMember(member); // Compatibility (0.5.0): adds the checksum
+      if (member !== null) pki.writeMember(member); // Format (0.5.0): member.json has no checksum yet
     } catch (error) {
       // On a full disk the present certificate may still be valid. The renewal task tries again.
       const isDiskFull = error instanceof ProaError && error.code === "DISK_FAILED";

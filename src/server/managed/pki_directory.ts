@@ -114,7 +114,7 @@ export class PkiDirectory {
   }
 
   readMember(): MemberFile | null {
-    // Compatibility (0.5.0): nodes write no checksum.
+    // Format (0.5.0): member.json has no checksum.
     const isIntact = (json: unknown): boolean =>
       isRecord(json) && (json["checksum"] ?? jsonChecksum(json)) === jsonChecksum(json);
     const safeParse = (json: unknown): { readonly data?: MemberFile | undefined } =>

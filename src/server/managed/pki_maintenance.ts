@@ -147,7 +147,7 @@ export class PkiMaintenance {
   }
 
   /**
-   * Compatibility (0.2.0): a CA was dated by the clock of its host. Each node signs such a CA again with the same key,
+   * Format (0.2.0): a stored CA is dated by the clock of its host. Each node signs such a CA again with the same key,
    * which needs no other node and keeps all certificates valid.
    */
   private async repairAuthority(): Promise<void> {

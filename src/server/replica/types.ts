@@ -32,12 +32,12 @@ export interface ReplicaOptions<Machine = StateMachine>
   readonly codec?: Codec;
   /**
    * Whether `messagePack` keeps a `Buffer`, and `undefined` in an array, map or set. The data directory records it.
-   * Default: true, except in a cluster that was upgraded from version 0.2.0, which a new replica detects by asking the
+   * Default: true, except in a cluster whose data uses the plain conversions, which a new replica detects by asking the
    * other members on their client ports. `GET /v1/status` reports the result as `exact_values`.
+   * Format (0.2.0): a cluster that was created by that release uses the plain conversions.
    *
    * After a change to true, a command with such values differs from the same command under an earlier request id. Pass
-   * false to keep the conversions of 0.2.0 after a restore, or on a new replica that cannot reach the other client ports.
-   * A replica of 0.2.0 may join only a cluster that has always had the conversions.
+   * false to keep the plain conversions after a restore, or on a new replica that cannot reach the other client ports.
    */
   readonly exactValues?: boolean;
   /**

@@ -2,8 +2,7 @@
  * The certificates that a forwarded request names after its delegation token.
  *
  * The node that has the client's connection may not have applied a revocation yet, so the next node checks the client's
- * certificate too. The ids need no signature, because they can only cause a denial. Compatibility (0.4.0): nodes read
- * only the first two parts of a token.
+ * certificate too. The ids need no signature, because they can only cause a denial.
  *
  *     CLAIMS.SIGNATURE..ID,ID      while users are disabled: ...ID,ID
  */

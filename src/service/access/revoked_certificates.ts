@@ -69,7 +69,7 @@ export class RevokedCertificates implements Revocations {
 
   /**
    * A number alone does not revoke a certificate while a member uses it, because that member could forward no request.
-   * Releases up to 0.7.0 have stored such records.
+   * Format (0.7.0): a record of a revocation may hold only the number.
    */
   private isExempt(id: string, { certificate }: PresentedCertificates): boolean {
     const { members, clock } = this;

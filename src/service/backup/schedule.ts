@@ -33,14 +33,14 @@ export const scheduleShape = z.object({
   keepsUpTo: z.object({ index: z.number(), at: z.number() }).nullable().default(null),
 });
 
-/** The record while backups are off. Compatibility (0.3.0): nodes find no schedule in it. */
+/** The record while backups are off. Format (0.3.0): the record is absent instead. */
 const stoppedShape = z.object({ stopped: scheduleShape });
 
 const resultShape = z.object({
   /** The `since` of the schedule that this run belongs to. */
   since: z.number(),
   startedAt: z.number(),
-  /** The revision of the cluster records at the start. Compatibility (0.3.0): it was not stored. */
+  /** The revision of the cluster records at the start. Format (0.3.0): a result lacks it. */
   recordsRevision: z.number().optional(),
   /** Whether the run has left a file, complete or not. The next file is then due only after the interval. */
   wrote: z.boolean(),

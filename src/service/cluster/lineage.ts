@@ -32,7 +32,7 @@ export function recoveryChange(records: Records, clusterId: string): RecordChang
   return { name: recoveredFromRecord, value: ids.slice(0, recoveriesMax).join() };
 }
 
-/** The field of a status; absent unless the cluster was recovered. Compatibility (0.5.0): a recovery records nothing. */
+/** The field of a status; absent unless the cluster was recovered. Format (0.5.0): a recovery has left no record. */
 export function recoveredFromField(records: Records): { readonly recovered_from?: string[] } {
   const record = records.get(recoveredFromRecord);
   return record ? { recovered_from: record.value.split(",") } : {};
@@ -41,7 +41,7 @@ export function recoveredFromField(records: Records): { readonly recovered_from?
 /** The field of a status. It is null until the node has applied the first entries, and absent at a level without records. */
 export function lineageField(node: NodeService): { readonly lineage?: string | null } {
   const { level, revision, appliedIndex } = node.view(groupZero);
-  // Compatibility (0.4.0): a cluster that this release has created lacks the record.
+  // Format (0.4.0): a cluster that was created by that release lacks the record.
   if (level >= featureLevels.records) return { lineage: recordedLineage(node.records) ?? node.clusterId };
   if (level > 0 || revision > 1) return {};
   // The leader's empty entry can be applied before the lineage is in the log.

@@ -36,9 +36,9 @@ export interface Authority extends KeyPair {
   readonly missedBy?: readonly number[];
   /** Those of them that have the key of this CA, and may still take a certificate of the ended CA for a peer. */
   readonly exposedBy?: readonly number[];
-  /** The key ids of the CAs that have ended, newest first. Compatibility (0.3.0): they were not recorded. */
+  /** The key ids of the CAs that have ended, newest first. Format (0.3.0): the record lacks them. */
   readonly ended?: readonly string[];
-  /** When the first of `ended` has ended, in milliseconds since 1970. Compatibility (0.5.0): it was not recorded. */
+  /** When the first of `ended` has ended, in milliseconds since 1970. Format (0.5.0): the record lacks it. */
   readonly endedAt?: number;
   /** The CA that is being replaced, and the new CA as signed by it, for clients and nodes that know only the old one. */
   readonly previous?: { readonly cert: string; readonly crossCert: string };
