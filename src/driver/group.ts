@@ -165,10 +165,10 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
     this.events.add({ ...event, term: this.raft.view.term });
   }
 
-  /** Whether a leader is known and has committed in its term, so that requests need not wait for that. */
+  /** Whether a leader is known and has committed in its term, and this build can read its entries. */
   get ready(): boolean {
-    const { leader, log, term } = this.raft.view;
-    return leader !== null && log.termAt(log.commitIndex) === term;
+    const { leader, log, term, unreadable } = this.raft.view;
+    return leader !== null && unreadable === null && log.termAt(log.commitIndex) === term;
   }
 
   /** Client commands that are not yet applied. */

@@ -52,6 +52,7 @@ for (const [what, payload, reason] of [
     expect(old.status(0).last_index).toBe(last_index);
     expect(old.status(0).unreadable).toBe(`entry ${last_index + 1}: ${reason}`);
     expect(stateAt(leader, old.id)).toBe("unreadable");
+    expect(old.view(0).ready).toBe(false);
     const sent = leader.status(0).transport.messagesSent;
     const put = cluster.put(leader, "a", "2");
     cluster.advance(10 * cluster.limits.heartbeatMs);
@@ -64,5 +65,6 @@ for (const [what, payload, reason] of [
     const { id } = old;
     cluster.until(() => cluster.node(id).status(0).last_index === leader.status(0).last_index);
     expect([cluster.node(id).status(0).unreadable, stateAt(leader, id)]).toEqual([null, "replicate"]);
+    cluster.until(() => cluster.node(id).view(0).ready);
   });
 }
