@@ -2,14 +2,15 @@
  * Connects the parts of a node of the store, and fixes the order in which they stop. The executable, the warm-up and the
  * simulator all assemble their nodes here, and differ only in the disk, sockets and clock that they pass in.
  */
+import type { ProaError } from "../lib/errors.ts";
 import type { EtcdServer, EtcdServerOptions } from "../protocols/etcd/mod.ts";
 import type { ServiceContext } from "../service/context.ts";
-import type { PeerApi } from "../service/routing/peer_api.ts";
 import { Node, type NodeConfig, type NodePorts, type NodeService } from "../store/groups/mod.ts";
 import type { ValueCache } from "../store/mod.ts";
 import { type BackgroundTask, startTask } from "./background_task.ts";
 import { drain } from "./drain.ts";
-import { foundAtCurrentLevel, type FoundingPorts } from "./founding.ts";
+import { awaitingFloor, floorTask } from "./floor_task.ts";
+import { foundAtCurrentLevel } from "./founding.ts";
 import { GuardedTransport, HealthMonitor, type MonitorOptions } from "./health/mod.ts";
 import { type Member, memberOf } from "./member.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
@@ -22,8 +23,10 @@ export interface Assembly {
   readonly ports: NodePorts;
   /** What the health monitor measures and records on the machine. */
   readonly health: Omit<MonitorOptions, "transport" | "clock" | "logger">;
-  /** Null leaves a new cluster at feature level 0. */
-  readonly founding: Pick<FoundingPorts, "acceptsConnections"> | null;
+  /** False leaves a new cluster at feature level 0 until it rises to the floor, and without a lineage. */
+  readonly founds: boolean;
+  /** Ends the process, because the node cannot be a member of its cluster. */
+  readonly exit: (error: ProaError) => void;
 }
 
 /** A node that has loaded its data, and whose client ports are still closed. */
@@ -63,7 +66,7 @@ export interface ListeningNode {
  * and leadership, the etcd port, the service port, the health monitor, the Raft groups, and the transport.
  */
 export function assembleNode(assembly: Assembly, running: AsyncDisposableStack): AssembledNode {
-  const { config, ports, health, founding } = assembly;
+  const { config, ports, health, founds, exit } = assembly;
   const { clock } = ports;
   const { autoCompaction } = config.limits;
   const transport = new GuardedTransport(ports.transport);
@@ -75,16 +78,12 @@ export function assembleNode(assembly: Assembly, running: AsyncDisposableStack):
   const monitor = new HealthMonitor(node, { ...health, transport, clock, logger, autoCompaction });
   node.health = monitor;
   running.defer(() => monitor.stop());
-  const peers = Promise.withResolvers<PeerApi>();
-  if (founding !== null) running.defer(foundAtCurrentLevel(node, { ...founding, clock, peers: peers.promise }));
+  node.floorObstacle = awaitingFloor;
+  if (founds) running.defer(foundAtCurrentLevel(node));
   return {
     node,
     member: memberOf(node),
-    async listen(options) {
-      const listening = await openPorts(node, { config, logger }, options, running);
-      peers.resolve(listening.service.context.router.http);
-      return listening;
-    },
+    listen: (options) => openPorts(node, { config, logger, exit }, options, running),
   };
 }
 
@@ -111,7 +110,7 @@ export function healthInMemory(cache: ValueCache, memoryLimitBytes: number): Ass
 
 async function openPorts(
   node: Node,
-  { config, logger }: Pick<Assembly, "config"> & Pick<Assembly["ports"], "logger">,
+  { config, logger, exit }: Pick<Assembly, "config" | "exit"> & Pick<Assembly["ports"], "logger">,
   { etcd: etcdPort, withAddresses, onServicePort, ...options }: ListenOptions,
   running: AsyncDisposableStack,
 ): Promise<ListeningNode> {
@@ -144,7 +143,7 @@ async function openPorts(
     etcd,
     serve(tasksOf) {
       running.defer(() => drain(node, service, etcd));
-      for (const task of [new SpareKeeper(node, logger), ...(tasksOf?.(context) ?? [])])
+      for (const task of [floorTask(node, exit), new SpareKeeper(node, logger), ...(tasksOf?.(context) ?? [])])
         running.defer(startTask(task, context, logger));
     },
   };

@@ -12,32 +12,18 @@ import { hasService } from "../host/service_unit.ts";
 import { readJsonObject } from "../host/state_file.ts";
 import type { Member } from "./member.ts";
 import { writeStateFile } from "../storage/mod.ts";
-import type { Clock, Node } from "../store/groups/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
 import { groupZero } from "../service/group.ts";
 import { lineageChange } from "../service/cluster/lineage.ts";
 import { written } from "../lib/byte_writer.ts";
-import { writeLevel, writeRecordChanges, supportedLevel, featureLevels } from "../wire/mod.ts";
+import { writeLevel, writeRecordChanges, supportedLevel } from "../wire/mod.ts";
 import { parseHost } from "../lib/hosts.ts";
-import type { PeerApi } from "../service/routing/peer_api.ts";
-import { detach } from "../net/http/failure_boundary.ts";
-import type { Server } from "../raft/mod.ts";
 import { canonicalPath } from "../lib/same_file.ts";
 import { orNull } from "../lib/system_errors.ts";
-import { pause } from "../lib/sleep.ts";
-
-/** How the first leader reaches the other founding members. */
-export interface FoundingPorts {
-  readonly clock: Clock;
-  /** Resolves when this node's client ports are open. */
-  readonly peers: Promise<PeerApi>;
-  readonly acceptsConnections: (address: string) => Promise<boolean>;
-}
 
 /** Records of directories that were deleted long ago are dropped, oldest first. */
 const recordsMax = 256;
 const connectTimeoutMs = 1000;
-/** How long the first leader waits to learn the build of another founding member. Milliseconds. */
-const founderWaitMs = { absent: 2000, starting: 10_000 };
 
 /** What a host records, outside the data directory, about a member of a cluster with several members. */
 const hostRecord = z.object({
@@ -137,29 +123,18 @@ export function memberRecorder(
 
 /**
  * Starts a new cluster at this build's feature level, with a new lineage. Only a founding member that started with an empty
- * log does so, and only if it leads before any command was written. Compatibility (0.2.0): if a peer may run that release,
- * the cluster starts at its level. Returns a stop function.
+ * log does so, and only if it leads before any command was written. Returns a stop function.
  */
-export function foundAtCurrentLevel(node: Node, ports: FoundingPorts): () => void {
+export function foundAtCurrentLevel(node: Node): () => void {
   const { log, isVoter, options } = node.inspect(groupZero);
   if (log.lastIndex > 0 || !isVoter) return () => undefined;
   node.isFounder = true;
   // The number of a directory is random.
   const lineage = createHash("sha256").update(`${node.clusterId}/${options.directory}`).digest("hex").slice(0, 32);
-  const lineageCommand = written(writeRecordChanges, [lineageChange(lineage)]);
-  const propose = (level: number, ...others: readonly Uint8Array[]): void => {
-    const commands = Buffer.concat([written(writeLevel, level), ...others]);
-    const { stamp } = node.rules(groupZero);
-    node.write(groupZero, { commands, count: 1 + others.length, stamp }, () => undefined);
-  };
-  const stopping = new AbortController();
-  const found = async (): Promise<void> => {
-    const others = node.servers.filter(({ id }) => id !== node.id);
-    if (others.length === 0) return propose(supportedLevel, lineageCommand);
-    propose(featureLevels.origins, lineageCommand);
-    const verdicts = await Promise.all(others.map((peer) => permitsCurrentLevel(peer, ports, stopping.signal)));
-    if (!verdicts.includes(false)) propose(supportedLevel);
-  };
+  const commands = Buffer.concat([
+    written(writeLevel, supportedLevel),
+    written(writeRecordChanges, [lineageChange(lineage)]),
+  ]);
   let term = 0;
   const check = (): void => {
     const view = node.view(groupZero);
@@ -167,28 +142,9 @@ export function foundAtCurrentLevel(node: Node, ports: FoundingPorts): () => voi
     // Entries of earlier leaders may hold commands. Once they are applied, this runs again.
     if (node.inspect(groupZero).log.termAt(1) !== view.term && !node.isEstablishedLeader(groupZero)) return;
     ({ term } = view);
-    detach(found());
+    node.write(groupZero, { commands, count: 2, stamp: node.rules(groupZero).stamp }, () => undefined);
   };
-  const unsubscribe = node.onChange(() => queueMicrotask(check));
-  return () => {
-    stopping.abort();
-    unsubscribe();
-  };
-}
-
-/** Whether a founding member runs this build, or is too late to be waited for. Its peer port opens before its service. */
-async function permitsCurrentLevel(peer: Server, ports: FoundingPorts, closing: AbortSignal): Promise<boolean> {
-  const { clock } = ports;
-  const api = await ports.peers;
-  for (const startedAt = clock.now(); !closing.aborted; await pause(clock, 50)) {
-    const { value, error } = await api.statusOf(peer, { timeoutMs: connectTimeoutMs });
-    if (value !== null || error !== null) return (value?.level?.known ?? 0) >= supportedLevel;
-    const waitedMs = clock.now() - startedAt;
-    if (waitedMs < founderWaitMs.absent) continue;
-    if (!(await ports.acceptsConnections(peer.replicate))) return true;
-    if (waitedMs >= founderWaitMs.starting) break;
-  }
-  return false;
+  return node.onChange(() => queueMicrotask(check));
 }
 
 /** The file system of `path`, or of its nearest ancestor that exists. */
@@ -204,7 +160,7 @@ function recordPaths(directory: string, data: string): readonly string[] {
 }
 
 /** Whether a TCP connection to `host:port` opens within a second. */
-export function acceptsConnections(address: string): Promise<boolean> {
+function acceptsConnections(address: string): Promise<boolean> {
   const host = parseHost(address);
   if (host === null) return Promise.resolve(false);
   const socket = connect({ host: host.name, port: host.port ?? 0, timeout: connectTimeoutMs });

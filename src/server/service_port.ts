@@ -26,7 +26,6 @@ import { deny } from "../service/call.ts";
 import { EventStreams } from "../service/cluster/event_streams.ts";
 import { levelRaisedHeader } from "../api/http.ts";
 import type { Caller } from "../service/access/caller.ts";
-import { reachLevel } from "../service/cluster/level.ts";
 import { NodeSurveys } from "../service/cluster/node_survey.ts";
 import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
 import type { ServiceContext } from "../service/context.ts";
@@ -146,13 +145,12 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     memory,
     electionTimeoutMs,
   });
-  const pipeline: Pipeline = new Pipeline({
+  const pipeline = new Pipeline({
     node,
     clock,
     limits,
     access,
     router,
-    raiseLevel: (call, level) => reachLevel({ ...call, context }, level),
   });
   const { spareDescriptors = Infinity } = options;
   const connectionLimit = newConnectionLimit({

@@ -9,7 +9,6 @@ import { systemClock, timeOfDay } from "../runtime/system_clock.ts";
 import { seededRandom } from "../lib/random.ts";
 import { Store, ValueCache } from "../store/mod.ts";
 import { assembleNode, type Assembly } from "./assemble_node.ts";
-import { acceptsConnections } from "./founding.ts";
 import { etcdAddressOf } from "./addresses.ts";
 import {
   defaultSegmentLimits,
@@ -158,8 +157,10 @@ async function attachStore(
     quarantine: readQuarantine(data, id),
     saveQuarantine: (quarantine) => writeQuarantine(data, quarantine),
   };
-  const founding = { acceptsConnections };
-  const assembled = assembleNode({ config: nodeConfig, ports: nodePorts, health, founding }, running);
+  const assembled = assembleNode(
+    { config: nodeConfig, ports: nodePorts, health, founds: true, exit: throwUncaught },
+    running,
+  );
   const { node, member } = assembled;
   if (logger.wantsDebug === true) logEvents(node, logger);
   faultInjection?.listen((links) => node.emit({ kind: "faults-set", facts: { links } }));

@@ -94,6 +94,17 @@ export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number
   return new ProaError("NO_LEADER", `${action}: no leader was found within ${timeoutMs} ms`, { hint });
 }
 
+/** Why this node holds writes although it knows a leader; null if the cluster is not below the floor level. */
+export function floorObstacleOf(node: NodeService): string | null {
+  const isCurrent = node.view(groupZero).leader !== null && node.catchUpOf(groupZero) === "current";
+  return isCurrent ? node.floorObstacle : null;
+}
+
+/** The error for a write that timed out while it waited for the floor level. Another node may accept it. */
+export function belowFloorError(obstacle: string): ProaError {
+  return new ProaError("NO_LEADER", `Cannot write: ${obstacle}`, { hint: proa`cluster status` });
+}
+
 /** The error for a request that this node held for `timeoutMs` and cannot serve, because it has not caught up. */
 export function notCaughtUpError(kind: RequestKind, { node, group }: ServedGroup, timeoutMs: number): ProaError {
   if (node.health.outOfService !== null) return new OutOfServiceError(node.health.outOfService);

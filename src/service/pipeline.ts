@@ -10,7 +10,6 @@ import { reportInternalError } from "../net/http/failure_boundary.ts";
 import { type Clock, firstReadOnly, type LeaseIndex, type NodeService } from "../store/groups/mod.ts";
 import {
   hasRequestId,
-  supportedLevel,
   CommandCursor,
   decodeLease,
   readOnce,
@@ -21,7 +20,7 @@ import {
 } from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
 import { auditDenial, auditRequest } from "./access/audit.ts";
-import { type Caller, anonymousCaller } from "./access/caller.ts";
+import { anonymousCaller } from "./access/caller.ts";
 import { reusedError } from "./errors.ts";
 import { groupZero, spaceOf } from "./group.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "./limits.ts";
@@ -40,16 +39,6 @@ export interface PipelineOptions {
   readonly limits: ServiceLimits;
   readonly access: Access;
   readonly router: Router;
-  /** Resolves once the cluster has this feature level, which it may raise. Rejects with UPGRADE_NEEDED. */
-  readonly raiseLevel: (call: LevelCall, level: number) => Promise<void>;
-}
-
-/** The request that needs a feature level. `check` authorizes it again after each wait. */
-interface LevelCall {
-  readonly caller: Caller;
-  readonly label: string | undefined;
-  readonly deadline: number;
-  readonly check: () => ProaError | null;
 }
 
 interface Attempt {
@@ -73,8 +62,6 @@ export class Pipeline {
     const attempt = { request, deadline, done, isRefreshed: false };
     const invalid = this.validator.check(request);
     if (invalid === null) this.authorizeAndRoute(attempt);
-    else if (this.validator.needsHigherLevel(request, invalid))
-      this.raiseLevel(attempt, this.validator.levelNeeded(request));
     else done(failed(validationError(invalid)));
   }
 
@@ -83,9 +70,9 @@ export class Pipeline {
     return this.validator.check(request) === null && this.denialOf(request) === null;
   }
 
-  /** Why `request` is invalid at every feature level, or is not permitted under the applied policy; otherwise null. */
+  /** Why `request` is invalid, or is not permitted under the applied policy; otherwise null. */
   precheck(request: ServiceRequest): ProaError | null {
-    const invalid = this.validator.check(request, supportedLevel);
+    const invalid = this.validator.check(request);
     return invalid === null ? this.denialOf(request) : validationError(invalid);
   }
 
@@ -139,15 +126,6 @@ export class Pipeline {
     return bindRequestIds(request, enabled ? caller.user : null, node.view(groupZero).level);
   }
 
-  private callOf(request: ServiceRequest, deadline: number): LevelCall {
-    return {
-      caller: request.caller ?? anonymousCaller,
-      label: request.label,
-      deadline,
-      check: () => this.denialOf(request),
-    };
-  }
-
   private rightsOf(request: ServiceRequest): Rights {
     const rights = this.options.access.rightsOf(request.caller ?? anonymousCaller, this.spaceOf(request));
     return rights instanceof Rights ? rights : Rights.none;
@@ -173,32 +151,6 @@ export class Pipeline {
         else this.authorizeAndRoute(attempt);
       })
       .catch(report);
-  }
-
-  /** The first request that uses a newer feature may raise the level, provided that it is valid and permitted. */
-  private raiseLevel(attempt: Attempt, level: number): void {
-    mark("pipeline: request raises the feature level");
-    const { request, deadline } = attempt;
-    const { access, raiseLevel } = this.options;
-    const invalid = this.validator.check(request, level);
-    if (invalid !== null) return attempt.done(failed(validationError(invalid)));
-    access.decide(
-      request.caller ?? anonymousCaller,
-      () => this.denialOf(request),
-      (denial) => {
-        if (denial !== null) return this.fail(attempt, denial);
-        raiseLevel(this.callOf(request, deadline), level)
-          .then(
-            () => this.authorizeAndRoute(attempt),
-            (error: unknown) => {
-              if (!(error instanceof ProaError)) throw error;
-              if (error.exit === 8) attempt.done(failed(error)); // a denial is audited already
-              else this.fail(attempt, error);
-            },
-          )
-          .catch(report);
-      },
-    );
   }
 
   /** A read is authorized again if the policy changed meanwhile. The keys of a lease are known only from the result. */

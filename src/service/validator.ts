@@ -3,7 +3,7 @@ import type { NodeService } from "../store/groups/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
 import {
   type CommandLimits,
-  supportedLevel,
+  floorLevel,
   validationFailure,
   type ValidationFailure,
   validateCommands,
@@ -30,10 +30,11 @@ export class Validator {
     private readonly limits: ServiceLimits,
   ) {}
 
-  /** Why `request` is invalid at feature level `level`, which defaults to the agreed level; null if it is valid. */
-  check(request: ServiceRequest, level = this.node.view(groupZero).level): ValidationFailure | null {
+  /** Why `request` is invalid; null if it is valid. The floor level counts as agreed, because writes wait for it. */
+  check(request: ServiceRequest): ValidationFailure | null {
     const { kind, body, count, group, isFromLeader, hops, hasOwnLimits, caller = anonymousCaller } = request;
     if (isFromLeader === true) return null; // checked when it is proposed
+    const level = Math.max(floorLevel, this.node.view(groupZero).level);
     // A forwarded request was checked against the limits of its protocol by the first node.
     const isForwarded = hops > 0 && (caller.user === null || caller.isForwarded);
     const sizes = hasOwnLimits === true || isForwarded || request.hasLargeValue === true ? "ceilings" : "native";
@@ -51,22 +52,6 @@ export class Validator {
       "TOO_LARGE",
       `Cannot read: the request holds ${count} queries, the limit is ${queriesMax}`,
     );
-  }
-
-  /**
-   * Whether {@link check} rejected `request` only because the level is too low. The first node of a forwarded request has
-   * accepted it, so the cluster has the level even for a command that cannot raise it, and this node is behind.
-   */
-  needsHigherLevel(request: ServiceRequest, invalid: ValidationFailure | null): boolean {
-    if (invalid === null) return false;
-    return invalid.code === "UPGRADE_NEEDED" || (request.hops > 0 && this.check(request, supportedLevel) === null);
-  }
-
-  /** The lowest feature level that supports everything in `request`. */
-  levelNeeded(request: ServiceRequest): number {
-    let level = 1;
-    while (level < supportedLevel && this.needsHigherLevel(request, this.check(request, level))) level++;
-    return level;
   }
 
   private commandLimits(group: GroupId, sizes: Sizes, level: number): CommandLimits {

@@ -52,6 +52,9 @@ export const supportedLevel = Math.max(...Object.values(featureLevels));
  */
 export const floorLevel: number = featureLevels.annotations;
 
+/** The oldest release that can share a cluster with this build. */
+export const previousRelease = "0.7.0";
+
 /** What levels 1, 2 and so on add, for operators. */
 const descriptions = [
   "users and roles",
@@ -64,14 +67,6 @@ const descriptions = [
   "stored responses that fit the memory of every member, revoked certificates, spares, the repair of single values, and authors in the history",
   "messages in the history, and the detection of hotfixes by kv apply",
 ];
-
-/** What a user is told when a request has raised the level. */
-export function raisedLevelText(level: number): string {
-  return (
-    `the feature level was raised to ${level}, which cannot be undone: ` +
-    "builds without that level can no longer run in this cluster or read its new backups"
-  );
-}
 
 /** Describes the features above level `before`, up to level `after`. */
 export function featuresBetween(before: number, after: number): readonly string[] {

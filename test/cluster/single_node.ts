@@ -52,12 +52,6 @@ export interface SingleNodeOptions extends Pick<ServiceOptions, "allowedHosts" |
   readonly onChange?: (node: Node) => void;
 }
 
-const noPeers = {
-  clock: systemClock,
-  peers: new Promise<never>(() => undefined),
-  acceptsConnections: () => Promise.resolve(false),
-};
-
 type Body = (node: TestNode & { readonly client: Client }) => Promise<void>;
 
 export async function withSingleNode(...args: [Body] | [SingleNodeOptions, Body]): Promise<void> {
@@ -99,7 +93,7 @@ export async function startSingleNode({
     },
   );
   if (onChange !== undefined) node.onChange(() => onChange(node));
-  if (level !== 0) foundAtCurrentLevel(node, noPeers);
+  if (level !== 0) foundAtCurrentLevel(node);
   const service = await createService({
     ...{ logger, ...options, node, runtime: { serve }, hostname: "127.0.0.1", port: 0 },
     platform: { ...systemServicePlatform, ...(hasFastPasswords && { passwords: simHasher(systemClock) }) },

@@ -27,7 +27,7 @@ interface Options {
   readonly nodes?: number;
   /** How many more nodes may {@link VirtualCluster.join}. */
   readonly joiners?: number;
-  /** Starts at feature level 0, like a cluster that was upgraded from 0.1.0. */
+  /** Starts at feature level 0, with nodes that do not raise the level by themselves, like those of the previous release. */
   readonly level?: 0;
   readonly electionTimeoutMs?: number;
   /** Heartbeats are most of the cost of a long wait. */
@@ -69,7 +69,7 @@ export function inVirtualTime(...args: [Body] | [Options, Body]): Promise<void> 
 
 /** Runs `body` as soon as the nodes listen. */
 export async function beforeFirstElection(body: (cluster: VirtualCluster) => Promise<void>, options: Options = {}) {
-  const plan = drawWholePlan(1, { nodes: options.nodes ?? 3, faults: options.level === 0 ? ["levels"] : [] });
+  const plan = drawWholePlan(1, { nodes: options.nodes ?? 3, faults: [] });
   const { electionTimeoutMs = defaultLimits.electionTimeoutMs, heartbeatMs = defaultLimits.heartbeatMs } = options;
   const limits = { ...defaultLimits, electionTimeoutMs, heartbeatMs };
   const settings = { joiners: options.joiners ?? 0, limits, delayMs: 2, writeMs: 1, turnMs: 0 };
@@ -79,7 +79,8 @@ export async function beforeFirstElection(body: (cluster: VirtualCluster) => Pro
   world.serviceLimits = options.limits ?? {};
   world.etcdOptions = options.etcd ?? {};
   world.scrubTimes = options.scrubs === true ? defaultScrubTimes : null;
-  for (const host of world.machines) world.stateOf(host).level = supportedLevel;
+  world.founds = options.level !== 0;
+  if (options.level === 0) for (const host of world.hosts) world.stateOf(host).build = "previous";
   const restore = usePlatform(world.newClient("test").platform);
   await runInVirtualTime(world, async () => {
     world.start();

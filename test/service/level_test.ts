@@ -1,133 +1,162 @@
-/** Raising the feature level, which enables log entries that older builds cannot read. */
-import { report } from "../cli/reports.ts";
+/** The feature level: the rise to the floor, the guard against older members, and `POST /v1/level`. */
 import { describe, expect, test } from "bun:test";
-import { connect } from "../../src/connect.ts";
-import { written } from "../../src/lib/byte_writer.ts";
-import { ServerResponse } from "../../src/net/http/response.ts";
-import { supportedLevel, featureLevels, writeRules } from "../../src/wire/mod.ts";
-import { inVirtualTime } from "../cluster/virtual_cluster.ts";
-import { errorOf } from "../helpers/errors.ts";
+import { floorLevel, supportedLevel } from "../../src/wire/mod.ts";
+import { beforeFirstElection, inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { send } from "./users.ts";
-import { rpcRequest } from "./rpc_calls.ts";
 
-const post = (url: string, level: number): Promise<Response> =>
-  fetch(`${url}/v1/level`, { method: "POST", body: JSON.stringify({ level }) });
+const low = { level: 0 } as const;
+const patient = { "X-Proa-Timeout-Ms": "30000" };
+const post = (url, level) => send(url, "POST /v1/level", { body: { level }, headers: patient });
+const put = (url, headers = patient) => fetch(`${url}/v1/kv/a`, { method: "PUT", body: "1", headers });
+const levelOf = ({ node }) => node.view(0).level;
 
-describe("the cluster feature level", () => {
-  test("is raised on all nodes through a follower once every member supports it", () =>
-    inVirtualTime({ level: 0 }, async ({ cluster, follower }) => {
-      expect(follower.node.status(0).level).toEqual({ known: supportedLevel, agreed: 0 });
-      const answer = await post(follower.url, supportedLevel);
-      expect([answer.status, await answer.json()]).toEqual([200, { agreed: supportedLevel }]);
-      await until(() => cluster.nodes.every(({ node }) => node.status(0).level.agreed === supportedLevel));
-      await until(() => new Set(cluster.nodes.map(({ node }) => node.view(0).appliedIndex)).size === 1); // the leader adds entries
+/** Restarts the nodes with this build. */
+async function upgrade({ cluster, world }, ...nodes) {
+  for (const { id, isUp } of nodes) if (isUp) cluster.kill(id);
+  for (const node of nodes) {
+    world.stateOf(node).build = "current";
+    cluster.start(node.id);
+  }
+  await world.sleep(0);
+}
+
+/** Makes a node report a release that lacks the floor level. */
+async function downgrade({ cluster, world }, node) {
+  cluster.kill(node.id);
+  world.stateOf(node).build = "older";
+  cluster.start(node.id);
+  await cluster.agreedLeader();
+}
+
+describe("a cluster below the floor level", () => {
+  test("rises to it on all nodes once one follower is upgraded", () =>
+    inVirtualTime(low, async (scene) => {
+      const { cluster, client, follower } = scene;
+      await client.put("before", "1");
+      expect(cluster.nodes.map(levelOf)).toEqual([0, 0, 0]);
+      await upgrade(scene, follower);
+      await until(() => cluster.nodes.every((node) => levelOf(node) === floorLevel));
+      await scene.world.sleep(1000); // the leader adds entries
       expect(new Set(cluster.nodes.map(({ node }) => node.status(0).state_hash)).size).toBe(1);
-      expect((await errorOf(await post(follower.url, supportedLevel + 1)))["code"]).toBe("INVALID_REQUEST");
+      expect((await fetch(`${follower.url}/readyz`)).status).toBe(200);
     }));
 
-  test("is reported by each request that raises it on a follower, even if that request then fails", () =>
-    inVirtualTime({ level: 0 }, async ({ follower }) => {
-      const reported = [];
-      for (const [method, path, body] of [
-        ["POST", "spaces", { name: "team" }],
-        ["POST", "spaces", { name: "other" }],
-        ["PATCH", "settings", { history_age: "1h" }],
-        ["POST", "spaces/team/erase", {}],
-      ]) {
-        const { ok, headers } = await fetch(`${follower.url}/v1/${path}`, { method, body: JSON.stringify(body) });
-        reported.push([ok, headers.get("x-proa-level-raised")]);
-      }
-      expect(reported).toEqual([
-        [true, "2"],
-        [true, null],
-        [true, "6"],
-        [true, "8"],
-      ]);
-    }).then(() =>
-      inVirtualTime({ level: 0 }, async ({ follower }) => {
-        const { status, headers } = await fetch(`${follower.url}/v1/users/missing`, { method: "DELETE" });
-        expect([status, headers.get("x-proa-level-raised")]).toEqual([404, "1"]);
-      }),
-    ));
+  test("holds a write until the level is applied", () =>
+    inVirtualTime(low, async (scene) => {
+      await upgrade(scene, ...scene.cluster.nodes);
+      const response = await put(scene.follower.url);
+      expect(response.status).toBe(200);
+      // A revision has a time only if the level was agreed before it.
+      const store = scene.cluster.at(await scene.cluster.leader()).node.storeOf(0);
+      expect(store.times.secondOf(store.revision)).not.toBeNull();
+    }));
 
-  test("does not make a node that is behind reject a forwarded change of users as invalid", () =>
-    inVirtualTime({ level: 0 }, async ({ cluster, world, leader, other }) => {
-      await cluster.isolate(other.id);
-      expect((await post(leader.url, featureLevels.users)).status).toBe(200);
-      const body = written(writeRules, [{ kind: "addRole", name: "late" }]);
-      const request = rpcRequest("write", body);
-      const submit = (hops: number) =>
-        new Promise((resolve) =>
-          other.service.context.pipeline.submit({ ...request, hops }, (outcome) =>
-            resolve(outcome.kind === "done" ? "done" : outcome.error.code),
-          ),
-        );
-      expect(await submit(0)).toBe("INVALID_REQUEST");
-      const forwarded = submit(1);
-      await world.sleep(100);
+  test("rises without a member that is down", () =>
+    inVirtualTime(low, async (scene) => {
+      const { cluster, leader, follower, other } = scene;
+      await downgrade(scene, other);
+      cluster.kill(other.id);
+      await upgrade(scene, leader, follower);
+      expect((await put(leader.url)).status).toBe(200);
+      expect(levelOf(leader)).toBe(floorLevel);
+    }));
+
+  test("does not rise before a quorum has reported its release; the node names the silent members, and serves reads", () =>
+    inVirtualTime({ ...low, nodes: 5 }, async (scene) => {
+      const { cluster, world, client, leader, follower } = scene;
+      await client.put("a", "0");
+      const silent = cluster.nodes.filter((node) => node !== leader && node !== follower);
+      const handlers = silent.map(({ id }) => cluster.handlersOf(id));
+      for (const { id } of silent) await cluster.setHandlers(id, null);
+      await upgrade(scene, follower);
+      await world.sleep(5000);
+      const [a, b, c] = silent.map(({ id }) => id);
+      const reason = `the cluster has not reached feature level 9 yet. Cannot raise the feature level: nodes ${a}, ${b} and ${c} do not respond`;
+      const readiness = await fetch(`${follower.url}/readyz`);
+      expect([readiness.status, await readiness.text()]).toEqual([503, expect.stringContaining(reason)]);
+      const { error } = await (await put(follower.url, {})).json();
+      expect(error).toMatchObject({ applied: "no", message: expect.stringContaining(reason) });
+      expect(await (await fetch(`${follower.url}/v1/kv/a`)).text()).toBe("0");
+      expect(levelOf(leader)).toBe(0);
+
+      await cluster.setHandlers(a, handlers[0]);
+      expect((await put(follower.url)).status).toBe(200);
+    }));
+
+  test.each(["leader", "follower"])("ends an upgraded %s beside an older member, and keeps its level", (role) =>
+    inVirtualTime(low, async (scene) => {
+      const { cluster, world, other } = scene;
+      await downgrade(scene, other);
+      const exits = [];
+      world.onExit = (error) => exits.push(error);
+      await upgrade(scene, ...(role === "leader" ? [scene.leader, scene.follower] : [scene.follower]));
+      const [error] = await until(() => exits.length === (role === "leader" ? 2 : 1) && exits);
+      expect(error.code).toBe("UPGRADE_NEEDED");
+      expect(error.message).toMatch(new RegExp(`: node ${other.id} \\(.+\\) runs a release before 0\\.7\\.0$`));
+      expect(error.hint).toContain("upgrade every node to 0.7.0 first");
+      await world.sleep(3000);
+      expect(cluster.nodes.map(levelOf)).toEqual([0, 0, 0]);
+    }),
+  );
+
+  test("does not end a node that is merely behind, beside an older member that has returned", () =>
+    inVirtualTime({ ...low, nodes: 5 }, async (scene) => {
+      const { cluster, world, follower: behind, other: older } = scene;
+      await downgrade(scene, older);
+      for (const { id } of [behind, older]) cluster.kill(id);
+      const rest = cluster.nodes.filter((node) => node !== behind && node !== older);
+      await upgrade(scene, ...rest);
+      await cluster.agreedLeader(rest.map(({ id }) => id));
+      await cluster.isolate(behind.id);
+      cluster.start(older.id);
+      await upgrade(scene, behind);
+      await world.sleep(15_000);
+      expect(levelOf(behind)).toBe(0);
       cluster.heal();
-      expect(await forwarded).toBe("done");
+      await until(() => behind.node.view(0).ready); // an exit would fail the test
+    }));
+});
+
+test("a new cluster is not ready before it has the level of this build", () =>
+  beforeFirstElection(async (cluster) => {
+    const levelsWhenReady = new Set();
+    for (const { node } of cluster.nodes)
+      node.onChange(() => node.view(0).ready && levelsWhenReady.add(node.view(0).level));
+    await cluster.agreedLeader();
+    expect([...levelsWhenReady]).toEqual([supportedLevel]);
+  }));
+
+describe("POST /v1/level", () => {
+  test("raises the level to the floor at least, through a follower, and rejects an unknown level", () =>
+    inVirtualTime(low, async ({ cluster, follower }) => {
+      expect(await post(follower.url, 1)).toMatchObject({ status: 200, answer: { agreed: floorLevel } });
+      await until(() => cluster.nodes.every((node) => levelOf(node) === floorLevel));
+      expect((await post(follower.url, supportedLevel + 1)).answer.error.code).toBe("INVALID_REQUEST");
     }));
 
-  test("is raised even if a member takes more than a second to respond", () =>
-    inVirtualTime({ level: 0 }, async ({ cluster, world, leader, follower }) => {
-      const own = cluster.handlersOf(follower.id);
-      await cluster.setHandlers(follower.id, {
-        ...own,
-        fetch: (...args) => world.sleep(1100).then(() => own.fetch(...args)),
+  test("names a member that runs an older build, even if it takes more than a second to respond", () =>
+    inVirtualTime(low, async (scene) => {
+      const { cluster, world, leader, other } = scene;
+      await downgrade(scene, other);
+      const own = cluster.handlersOf(other.id);
+      const fetch = (...args) => world.sleep(1100).then(() => own.fetch(...args));
+      await cluster.setHandlers(other.id, { ...own, fetch });
+      expect((await post(leader.url, floorLevel)).answer.error).toMatchObject({
+        code: "UPGRADE_NEEDED",
+        applied: "no",
+        message: expect.stringMatching(new RegExp(`: node ${other.id} \\(.+\\) runs an older build`)),
       });
-      const headers = { "X-Proa-Timeout-Ms": "15000" };
-      const { status, answer } = await send(leader.url, "POST /v1/level", { body: { level: 1 }, headers });
-      expect([status, answer]).toEqual([200, { agreed: 1 }]);
+      expect(levelOf(leader)).toBe(0);
     }));
 
-  test("is raised although the leader loses leadership before the commit", async () => {
-    for (const via of ["leader", "follower"] as const)
-      await inVirtualTime({ level: 0 }, async ({ cluster, world, ...nodes }) => {
-        await cluster.isolate(nodes.leader.id);
-        const request = { body: { level: 1 }, headers: { "X-Proa-Timeout-Ms": "30000" } };
-        const raising = send(nodes[via].url, "POST /v1/level", request);
-        await world.sleep(10_000);
-        cluster.heal();
-        expect(await raising).toMatchObject({ status: 200, answer: { agreed: 1 } });
-      });
-  });
-
-  test("has an unknown outcome if no leader commits it in time", () =>
-    inVirtualTime({ level: 0 }, async ({ cluster, leader }) => {
-      await cluster.isolate(leader.id);
-      const request = { body: { level: 1 }, headers: { "X-Proa-Timeout-Ms": "30000" } };
-      const { answer } = await send(leader.url, "POST /v1/level", request);
-      expect(answer).toMatchObject({ error: { code: "OUTCOME_UNKNOWN", applied: "unknown" } });
-    }));
-
-  test("is not raised while a member runs an older build or does not respond", () =>
-    inVirtualTime({ level: 0 }, async ({ cluster, leader, follower, other: { id } }) => {
-      const status = JSON.stringify(report({ id, role: "follower", term: 1, leader: leader.id }));
-      const own = cluster.handlersOf(id);
-      const headers = { "x-proa-node": String(id) };
-      await cluster.setHandlers(id, { ...own, fetch: () => Promise.resolve(new ServerResponse(status, { headers })) });
-      const refused = await errorOf(await post(leader.url, 1));
-      expect(refused).toMatchObject({ code: "UPGRADE_NEEDED", applied: "no" });
-      expect(refused["message"]).toBe(
-        `Cannot continue: node ${id} (0.1.0) runs an older build, which could not read the log from then on`,
-      );
-      const compare = [{ prefix: "k", exists: false }];
-      const txn = JSON.stringify({ compare, then: [{ op: "put", key: "k", value: "1" }] });
-      const run = (url: string): Promise<Response> => fetch(`${url}/v1/txn`, { method: "POST", body: txn });
-      for (const url of [leader.url, follower.url]) expect(await errorOf(await run(url))).toEqual(refused);
-      await cluster.setHandlers(id, null);
-      const silent = await post(leader.url, 1);
-      expect([silent.status, silent.headers.get("retry-after")]).toEqual([409, "1"]);
-      expect(leader.node.status(0).level.agreed).toBe(0);
-      await cluster.setHandlers(id, own);
-      expect((await post(leader.url, 1)).status).toBe(200);
-      using client = connect({ endpoints: [follower.endpoint] });
-      const { succeeded } = await client.txn({
-        if: [{ every: { prefix: "k" }, exists: false }],
-        then: [{ put: "k", value: "1" }],
-      });
-      expect([succeeded, leader.node.status(0).level.agreed]).toEqual([true, featureLevels.ranges]);
-    }));
+  test.each(["leader", "follower"])("succeeds on a %s although leadership is lost before the commit", (via) =>
+    inVirtualTime(low, async ({ cluster, world, ...nodes }) => {
+      await cluster.isolate(nodes.leader.id);
+      const raising = post(nodes[via].url, floorLevel);
+      await world.sleep(10_000);
+      cluster.heal();
+      expect(await raising).toMatchObject({ status: 200, answer: { agreed: floorLevel } });
+    }),
+  );
 });

@@ -13,7 +13,7 @@ import { rootUserChanges } from "../root_reset.ts";
 
 /** Waits until the only member of a cluster has elected itself and applied its whole log. */
 export async function waitUntilLeading(node: NodeService): Promise<void> {
-  while (!node.view(0).ready || node.view(0).appliedIndex < node.status(0).commit_index) await sleep(10);
+  while (!node.isEstablishedLeader(0) || node.view(0).appliedIndex < node.status(0).commit_index) await sleep(10);
 }
 
 /** Writes everything as one log entry, before any port is open. Returns the join token. */

@@ -3,6 +3,7 @@ import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { silentLogger as logger } from "../../lib/logger.ts";
 import { seededRandom } from "../../lib/random.ts";
+import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { serveHttp } from "../../net/http/server.ts";
 import type { ServeOptions } from "../../net/http/types.ts";
 import { newMembership, type NodeId } from "../../raft/mod.ts";
@@ -130,7 +131,8 @@ export class ScratchCluster {
         newMachine: (group) => new Store(id, { segments: segments.of(group), cache }),
       },
       health: healthInMemory(cache, capacityBytes),
-      founding: null,
+      founds: false,
+      exit: throwUncaught,
     };
   }
 }

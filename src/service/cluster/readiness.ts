@@ -1,7 +1,7 @@
 /** Whether this node can serve linearizable requests, for the probes of every protocol. */
 import { awaitedText, stalledDiskText } from "../../lib/alarms.ts";
 import type { ServiceContext } from "../context.ts";
-import { removedReason } from "../errors.ts";
+import { floorObstacleOf, removedReason } from "../errors.ts";
 import { groupZero } from "../group.ts";
 
 type ReadinessContext = Pick<ServiceContext, "node" | "group" | "router" | "access">;
@@ -33,8 +33,12 @@ function localReason({ node, group, router, access }: ReadinessContext): string 
   if (refill !== undefined) return `this node may have lost acknowledged writes, and ${awaitedText(refill)}`;
   const hasCaughtUp = access.freshness.hasCaughtUp(group);
   if (ready && hasCaughtUp) return null;
+  const { unreadable } = node.status(group);
+  if (unreadable !== null) return `this node's build is too old to read ${unreadable}`;
   if (!hasCaughtUp && (leader !== null || node.view(groupZero).appliedIndex < node.status(groupZero).commit_index))
     return "this node is still catching up with the cluster";
+  const obstacle = floorObstacleOf(node);
+  if (obstacle !== null) return obstacle;
   return leader === null
     ? "no leader is known"
     : `the leader, node ${leader}, has not committed an entry of its term yet`;

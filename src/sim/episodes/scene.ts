@@ -1,7 +1,7 @@
 /** The cluster of one episode, whose script advances time event by event and decides which links work. */
 import type { Random } from "../../lib/random.ts";
 import type { GroupId } from "../../raft/mod.ts";
-import { featureLevels } from "../../wire/mod.ts";
+import { floorLevel } from "../../wire/mod.ts";
 import { streamOf } from "../run/random_draws.ts";
 import { check } from "../run/violation.ts";
 import { DirectedClient } from "../workload/directed_client.ts";
@@ -61,12 +61,12 @@ export class Scene {
     return cluster.leaderOf(group) as Host;
   }
 
-  /** Raises the feature level to the one at which peers supply copies. */
+  /** Raises the feature level to the floor, so that large values move to segments. */
   allowCopies(): void {
     const { cluster } = this;
     this.leaderOf(0);
-    cluster.raiseLevel(featureLevels.copies);
-    const hasLevel = ({ node }: Host): boolean => node?.view(0).level === featureLevels.copies;
+    cluster.raiseLevel(floorLevel);
+    const hasLevel = ({ node }: Host): boolean => node?.view(0).level === floorLevel;
     this.until("the feature level has risen", () => cluster.hosts.every(hasLevel));
   }
 

@@ -5,7 +5,7 @@
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Random } from "../../lib/random.ts";
 import { mark } from "../../lib/simulation.ts";
-import { featureLevels, keyBytes, writeCompact, writePut } from "../../wire/mod.ts";
+import { floorLevel, keyBytes, writeCompact, writePut } from "../../wire/mod.ts";
 import { between, happens, pick } from "../run/random_draws.ts";
 import { decodeRead, encodeQuery, type ReadQuery } from "../workload/queries.ts";
 import { valueBytes, valueIdBytes } from "../workload/versions.ts";
@@ -34,7 +34,7 @@ class Churn {
   startBurst(): void {
     const { cluster, random, timeoutMs, after, undoAfter } = this.context;
     after(between(random, 0, timeoutMs), () => {
-      if (cluster.leader === null || cluster.groups.of(0).level < featureLevels.segments) return this.startBurst();
+      if (cluster.leader === null || cluster.groups.of(0).level < floorLevel) return this.startBurst();
       const steps = random.integer(10, 20);
       const snapshotShare = pick(random, [0.03, 0.2]);
       const burstMs = steps * this.stepMs;

@@ -1,7 +1,7 @@
 /** Corruption on all disks at once, which the nodes must repair from each other (rule V7), and their scrubs and erasures. */
 import { assert } from "../../lib/assert.ts";
 import type { KeyValueStore } from "../../store/mod.ts";
-import { featureLevels } from "../../wire/mod.ts";
+import { floorLevel } from "../../wire/mod.ts";
 import type { FaultName } from "../run/plan.ts";
 import { happens, pick } from "../run/random_draws.ts";
 import { check } from "../run/violation.ts";
@@ -20,9 +20,7 @@ export function startScatteredRot({ cluster, random, intervalMs, repeat }: Fault
   if (plan.nodes < 2 || plan.seed % 4 === 0 || losingFaults.some((name) => plan.faults.has(name))) return false;
   const hosts = cluster.machines.slice(0, plan.nodes);
   const isSettled = (host: Host): boolean =>
-    host.isUp &&
-    storeOf(host).level >= featureLevels.copies &&
-    host.state.log.stableIndex >= storeOf(host).appliedIndex;
+    host.isUp && storeOf(host).level >= floorLevel && host.state.log.stableIndex >= storeOf(host).appliedIndex;
   repeat(intervalMs / 10, () => {
     if (!hosts.every(isSettled)) return;
     const revisionMax = Math.min(...hosts.map((host) => storeOf(host).revision));

@@ -1,7 +1,7 @@
 /** The steps from which the scripts about forgetting are made. A step repeats its request until the request takes effect. */
 import type { Random } from "../../lib/random.ts";
 import { type GroupId, type Millis, type NodeId, sameIds } from "../../raft/mod.ts";
-import { featureLevels, type SpaceChange, writeSpaceChange } from "../../wire/mod.ts";
+import { floorLevel, type SpaceChange, writeSpaceChange } from "../../wire/mod.ts";
 import { MissedStepError } from "../episodes/scene.ts";
 import { between, streamOf } from "../run/random_draws.ts";
 import { DirectedClient } from "../workload/directed_client.ts";
@@ -81,8 +81,8 @@ export class Director {
   *raiseLevel(): Script {
     const { cluster } = this;
     yield* this.achieve("raise the feature level", 0, {
-      request: () => cluster.raiseLevel(featureLevels.copies),
-      isDone: () => cluster.hosts.every(({ node }) => (node?.view(0).level ?? 0) >= featureLevels.copies),
+      request: () => cluster.raiseLevel(floorLevel),
+      isDone: () => cluster.hosts.every(({ node }) => (node?.view(0).level ?? 0) >= floorLevel),
     });
   }
 

@@ -67,7 +67,7 @@ const faultModes = {
   "wall-clocks": "whole", // the time of day jumps by up to four months in either direction
   "backup-target": "whole", // the target denies requests, corrupts a file, or loses a response
   alarms: "whole", // a node runs out of disk space or memory
-  levels: "whole", // nodes report a lower feature level until they are upgraded, one by one
+  levels: "whole", // a cluster below the floor level is upgraded, node by node
   blackouts: "whole", // the leader freezes with writes in flight, and the packets for it are dropped
   lags: "whole", // one replica receives no entries, but keeps its leader
   "client-pauses": "whole", // a client freezes for up to three seconds

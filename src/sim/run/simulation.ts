@@ -15,7 +15,7 @@ import { keyModel, operationsByKey } from "../checks/registers.ts";
 import { between, pick, streamOf } from "./random_draws.ts";
 import { episodePlanOf, playEpisode } from "../episodes/episodes.ts";
 import { type MarkName, simulation } from "../../lib/simulation.ts";
-import { featureLevels, writeSet } from "../../wire/mod.ts";
+import { floorLevel, writeSet } from "../../wire/mod.ts";
 import { drawPlan } from "./swarm.ts";
 import { check, type Failure, failureOf } from "./violation.ts";
 
@@ -121,28 +121,21 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
   run.undecided = checkHistories(cluster);
 }
 
-/** Most runs reach the level that allows segments: as early as possible, or at any time. A short history makes garbage. */
+/** Most runs rise from level 0 to the floor: as early as possible, or at any time. A short history makes garbage. */
 function startUpgrade(cluster: Cluster, isOver: () => boolean): void {
   const { plan, timeline } = cluster;
   const random = streamOf(plan.seed, "upgrade");
   const settings = { history_revisions: pick(random, [1, 5, 20, 10_000]) };
-  const level = finalLevelOf(plan.seed);
   const upgrade = (): void => {
-    if (isOver() || cluster.groups.of(0).level >= level) return;
+    if (isOver() || cluster.groups.of(0).level >= floorLevel) return;
     cluster.leader?.propose((writer) => {
       writeSet(writer, settings);
       return 1;
     });
-    cluster.raiseLevel(level);
+    cluster.raiseLevel(floorLevel);
     timeline.after(plan.limits.electionTimeoutMs / 3, upgrade);
   };
   timeline.after(pick(random, [0, 1, 1.3]) * between(random, 0, plan.faultsMs), upgrade);
-}
-
-/** At the first level, only a snapshot repairs a value. Each level has its own format of images. */
-function finalLevelOf(seed: number): number {
-  if (seed % 4 === 0) return featureLevels.segments;
-  return seed % 8 === 2 ? featureLevels.copies : featureLevels.annotations;
 }
 
 /** A black-box check of I9: each key's history in each group is linearizable. Returns the number of undecided keys. */

@@ -7,7 +7,7 @@ import { coreFaults } from "../faults/start_faults.ts";
 import { reportDown } from "../faults/lease_faults.ts";
 import { happens, between, pick } from "../run/random_draws.ts";
 import { linksBetween } from "../world/links.ts";
-import { featureLevels, supportedLevel, writeEvict } from "../../wire/mod.ts";
+import { writeEvict } from "../../wire/mod.ts";
 import { targetFaults } from "./world/backup_target.ts";
 
 type Context = FaultContext<WholeCluster>;
@@ -131,29 +131,7 @@ export function wholeFaults(
     spares: () => undefined,
     strandings: () => undefined,
     "old-copies": () => undefined,
-    // All nodes start with an older build, and are upgraded one by one.
-    levels: (context) => {
-      const { cluster, random, timeoutMs, after, undoAfter } = context;
-      const usesOlderLevel = happens(random, 0.5);
-      const raise = (): void => {
-        const level = Math.min(...cluster.machines.map((host) => cluster.stateOf(host).level));
-        if (level === supportedLevel || usesOlderLevel) cluster.raiseLevel(cluster.requestLevel(level));
-        cluster.timeline.after(between(random, 0, timeoutMs), raise);
-      };
-      // Otherwise the level rises only for a request that needs it, which is never the level of annotations.
-      if (happens(random, 0.7)) raise();
-      const upgrade = (host: Host): void => {
-        const state = cluster.stateOf(host);
-        if (state.level === supportedLevel) return;
-        state.level = supportedLevel;
-        if (host.isUp) cluster.kill(host);
-      };
-      strike(context, upgrade);
-      // The clients meet the new level only if the upgrade ends while they are busy.
-      if (happens(random, 0.6))
-        for (const host of cluster.machines) after(between(random, 0, cluster.plan.faultsMs / 2), () => upgrade(host));
-      undoAfter(Infinity, () => cluster.machines.forEach(upgrade));
-    },
+    levels: () => undefined,
   };
 }
 
@@ -194,8 +172,7 @@ function lasting(context: Context, begin: (host: Host) => () => void, choose?: (
 /** The responses of a run are too small for a real limit to cause an eviction. This one leaves a quarter of them. */
 function evictResponses({ leader }: WholeCluster): void {
   leader?.propose((writer, node) => {
-    const { level, responses } = node.storeOf(0);
-    if (level < featureLevels.eviction) return 0;
+    const { responses } = node.storeOf(0);
     writeEvict(writer, responses.evictionToFit(responses.bytes / 4));
     return 1;
   });

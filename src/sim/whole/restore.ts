@@ -70,8 +70,6 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
     () => "a follower kept the old keys",
   );
   await workload.checkResults();
-  // Nodes that simulate older builds write no lineage.
-  if (cluster.plan.faults.has("levels")) return;
   for (const follower of followers) follower.stop();
   library.close();
   await checkEmptyCluster(cluster);

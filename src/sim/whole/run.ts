@@ -28,6 +28,7 @@ import { SpareCluster } from "./spares/spare_cluster.ts";
 import { oldCopyPlanOf, restoreOldCopy } from "./old_copies.ts";
 import { checkRestore } from "./restore.ts";
 import { strandingPlanOf, strandLeaders } from "./strandings.ts";
+import { upgradeCluster, upgradePlanOf } from "./upgrades.ts";
 import { wallEpochMs } from "./world/platform.ts";
 import { defaultSpace, supportedLevel } from "../../wire/mod.ts";
 import type { Host } from "../world/host.ts";
@@ -78,6 +79,11 @@ export async function runWholeSeed(
     startChecks(withOldCopy);
     await runAfter(cluster, withOldCopy, "with an old copy", () => restoreOldCopy(withOldCopy));
   }
+  if (cluster.failure === null && plan.faults.has("levels")) {
+    const upgraded = new WholeCluster(upgradePlanOf(plan), write);
+    startChecks(upgraded);
+    await runAfter(cluster, upgraded, "below the floor level", () => upgradeCluster(upgraded));
+  }
   if (cluster.failure === null && makesEveryWrite(plan)) {
     const calm = new WholeCluster(everyWritePlanOf(plan), write);
     startChecks(calm);
@@ -98,12 +104,10 @@ export async function runWholeSeed(
 async function runCluster(cluster: WholeCluster): Promise<void> {
   const { plan } = cluster;
   const workload = new Workload(cluster);
-  if (plan.faults.has("levels")) cluster.requestedLevel = 0;
   cluster.etcdOptions = { watchProgressMs: 300 };
   startChecks(cluster);
   cluster.start();
-  await cluster.until(() => cluster.hosts.every(({ node }) => node?.view(0).ready === true));
-  const hasLevel = ({ node }: Host): boolean => plan.faults.has("levels") || node?.view(0).level === supportedLevel;
+  const hasLevel = ({ node }: Host): boolean => node?.view(0).ready === true && node.view(0).level === supportedLevel;
   await cluster.eventually(
     () => cluster.hosts.every(hasLevel),
     "U8",

@@ -4,7 +4,7 @@
  * compacted while they read.
  */
 import type { Random } from "../../lib/random.ts";
-import { expiryAuthor, featureLevels, noAuthor } from "../../wire/mod.ts";
+import { expiryAuthor, floorLevel, noAuthor } from "../../wire/mod.ts";
 import { happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
@@ -102,7 +102,7 @@ class HistoryReader {
     const settings = happens(random, 0.2)
       ? { history_bytes: pick(random, [1024, 4096]) }
       : { history_revisions: pick(random, [1, 2, 5, 20, 100]) };
-    const hasTimes = (cluster.leader?.node?.view(0).level ?? 0) >= featureLevels.time;
+    const hasTimes = (cluster.leader?.node?.view(0).level ?? 0) >= floorLevel;
     const age = hasTimes && { history_age: pick(random, [0, 0, 0, 1]) };
     const call = { host: cluster.leader ?? this.chooseHost(), onEnd: () => this.pause() };
     this.requester.write([{ kind: "set", settings: { ...settings, ...age } }], call);

@@ -1,6 +1,6 @@
 /** The requests of a client to single machines. Each ends exactly once for the client, which ignores late responses. */
 import type { Node, ReadOutcome, Rejection, WriteOutcome, Consistency } from "../../store/groups/mod.ts";
-import { areOutdated, featureLevels, noAuthor } from "../../wire/mod.ts";
+import { areOutdated, floorLevel, noAuthor } from "../../wire/mod.ts";
 import type { Host } from "../world/host.ts";
 import { decodeResponses } from "./responses.ts";
 import { encodeQuery, decodeRead, type ReadQuery, type ReadResponse } from "./queries.ts";
@@ -84,7 +84,7 @@ export class Requester {
     };
     const wasSent = this.send(subject, call, (node, end) => {
       if (!node.hasReplica(group)) return end(() => classify(notHosted));
-      if (node.view(0).level >= featureLevels.authors) author = authorOfClient(this.client);
+      if (node.view(0).level >= floorLevel) author = authorOfClient(this.client);
       node.write(group, { ...call.request, stamp: node.rules(group).stamp, author }, (outcome) =>
         end(() => classify(outcome)),
       );

@@ -1,5 +1,5 @@
 /** Makes the leaders of a run record times, from wall clocks that are skewed and jump in both directions. */
-import { featureLevels } from "../../wire/mod.ts";
+import { floorLevel } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 
@@ -12,7 +12,7 @@ export function startWallClocks(cluster: Cluster, isOver: () => boolean): void {
     if (isOver()) return;
     const host = happens(random, 0.5) ? cluster.leader : pick(random, cluster.hosts);
     if (host !== null) host.wallOffsetMs = pick(random, errorsMs) * between(random, -1, 1);
-    cluster.raiseLevel(featureLevels.time);
+    cluster.raiseLevel(floorLevel);
     cluster.timeline.after(waitMs(random, cluster.plan.limits.electionTimeoutMs), step);
   };
   step();

@@ -9,8 +9,7 @@ import { noAuthor, writeAuthor } from "../../wire/mod.ts";
 
 export interface AuthorRecorderPorts {
   readonly propose: Propose;
-  /** Whether all members can read the command. */
-  readonly isAgreed: () => boolean;
+  readonly isAtFloor: () => boolean;
 }
 
 /** Concurrent users alternate with every request, so the commands of this many are kept. */
@@ -25,7 +24,7 @@ export class AuthorRecorder {
 
   /** Called before commands are queued. With their `stamp`, the author shares their entry. */
   beforeWrite({ author, stamp = 0 }: WriteRequest): void {
-    if (author === undefined || author === this.current || !this.ports.isAgreed()) return;
+    if (author === undefined || author === this.current || !this.ports.isAtFloor()) return;
     this.current = author;
     let commands = this.encoded.get(author);
     if (commands === undefined) this.encoded.set(author, (commands = written(writeAuthor, author)));

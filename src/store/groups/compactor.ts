@@ -15,7 +15,7 @@ import { written } from "../../lib/byte_writer.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import type { Millis } from "../../raft/mod.ts";
-import { featureLevels, secondOf, writeCompact } from "../../wire/mod.ts";
+import { secondOf, writeCompact } from "../../wire/mod.ts";
 import type { KeyValueStore } from "../mod.ts";
 import type { NodeLimits } from "./options.ts";
 
@@ -33,6 +33,7 @@ export interface HistoryPressure {
 
 interface CompactorPorts {
   readonly propose: Propose;
+  readonly isAtFloor: () => boolean;
   /** Milliseconds since 1970. */
   readonly wallTime: () => number;
   readonly logger: Logger;
@@ -105,7 +106,7 @@ export class Compactor {
     if (revision <= store.compactedRevision) return;
     if (due !== null) this.logShortening(now, revision, bytesMax);
     this.isInFlight = true;
-    const commands = written(writeCompact, { revision, retain: store.level >= featureLevels.etcd });
+    const commands = written(writeCompact, { revision, retain: this.ports.isAtFloor() });
     this.ports.propose({ commands, count: 1 }, () => (this.isInFlight = false));
   }
 

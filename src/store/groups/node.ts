@@ -26,6 +26,7 @@ import {
   AddressBook,
 } from "../../driver/mod.ts";
 import type { Transport } from "../../transport/mod.ts";
+import { floorLevel, someCommand } from "../../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import { type NodeHealth, noopHealth } from "./health.ts";
 import { groupZero, HostedGroups } from "./hosted_groups.ts";
@@ -49,6 +50,7 @@ export class Node implements NodeService {
   readonly boot: number;
   health: NodeHealth = noopHealth;
   isFounder = false;
+  floorObstacle: string | null = null;
   readonly integrity: Integrity;
   private readonly options: NodeConfig;
   private readonly transport: Transport;
@@ -186,6 +188,7 @@ export class Node implements NodeService {
     const { role, term, leader, isRemoved } = raft.view;
     const { store } = machine;
     const { memory } = store;
+    const isInService = this.health.outOfService === null && this.floorObstacle === null;
     return {
       role: role.kind,
       term,
@@ -194,7 +197,7 @@ export class Node implements NodeService {
       compactedRevision: store.compactedRevision,
       appliedIndex: store.appliedIndex,
       isApplying: store.isApplying,
-      ready: ready && this.catchUpOf(group) === "current" && this.health.outOfService === null,
+      ready: ready && isInService && this.catchUpOf(group) === "current",
       removed: isRemoved,
       awaitsRefill: raft.view.floor !== null,
       level: store.level,
@@ -386,6 +389,8 @@ export class Node implements NodeService {
   }
 
   write(group: GroupId, request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
+    if (this.floorObstacle !== null && !someCommand(request.commands, ({ kind }) => kind === "level"))
+      return done({ kind: "notApplied", reason: "noLeader", leader: null });
     if (group === groupZero) this.remover.onWrite(request.commands);
     this.groupOf(group).write(request, done);
     this.turns.wake(this.groups.of(group));
@@ -494,6 +499,7 @@ export class Node implements NodeService {
     if (announced?.rules === rules && announced.records === records && announced.level === level) return;
     this.announced = { rules, records, level };
     this.storeOf(groupZero).onLevel(level);
+    if (level >= floorLevel) this.floorObstacle = null;
     // The spaces that this node leads record their first time.
     if (level > (announced?.level ?? level))
       for (const group of this.ledGroups) if (group !== groupZero) this.maintain(group);

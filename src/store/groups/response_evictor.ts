@@ -9,8 +9,7 @@ import type { KeyValueStore } from "../mod.ts";
 
 interface EvictorPorts {
   readonly propose: Propose;
-  /** Whether all members can read the command. */
-  readonly isAgreed: () => boolean;
+  readonly isAtFloor: () => boolean;
 }
 
 /** An eviction leaves this share of the limit, so that evictions are rare. */
@@ -27,7 +26,7 @@ export class ResponseEvictor {
   ) {}
 
   exceeds(bytesMax: number): boolean {
-    return this.store.responses.bytes > bytesMax && this.ports.isAgreed();
+    return this.store.responses.bytes > bytesMax && this.ports.isAtFloor();
   }
 
   /** Called after applying entries, on a leader that has committed in its term. */

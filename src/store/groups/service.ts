@@ -45,6 +45,11 @@ export interface NodeService {
   readonly integrity: Omit<Integrity, "add" | "delete" | "afterTurn" | "receive" | "stop">;
   /** Whether this process started as a voter of a new cluster, whose first leader writes a level and a lineage. */
   readonly isFounder: boolean;
+  /**
+   * Why this node has not applied the floor level yet; null from then on. Until then the node is not ready, and rejects
+   * every write that does not raise the level as if there were no leader, so that the write is held.
+   */
+  readonly floorObstacle: string | null;
   /** The events of `default` and of the node itself. */
   readonly events: EventLog;
   /** The events of one group. */

@@ -33,7 +33,7 @@ import {
   payloadStamp,
   resultsEnd,
   writePayloadHeader,
-  featureLevels,
+  floorLevel,
 } from "../../wire/mod.ts";
 import { AuthorRecorder } from "./author_recorder.ts";
 import { LeaseExpiryManager } from "./lease_expiry.ts";
@@ -124,11 +124,12 @@ export class StoreMachine implements ReplicatedMachine {
     this.wake = context.wake;
     // With the current stamp, the leader's own commands can share an entry with client commands.
     const propose: Propose = (request, done) => context.propose({ ...request, stamp: store.rules.stamp }, done);
-    this.compactor = new Compactor(store, limits, { ...context, propose });
-    const hasLevel = (level: number): boolean => Math.max(store.level, context.clusterLevel()) >= level;
-    this.evictor = new ResponseEvictor(store, { propose, isAgreed: () => hasLevel(featureLevels.eviction) });
-    this.timeRecorder = new TimeRecorder(store, { ...context, isAgreed: () => hasLevel(featureLevels.time) });
-    this.authorRecorder = new AuthorRecorder({ ...context, isAgreed: () => hasLevel(featureLevels.authors) });
+    // Below the floor, a member may be unable to read the commands that the leader adds by itself.
+    const isAtFloor = (): boolean => Math.max(store.level, context.clusterLevel()) >= floorLevel;
+    this.compactor = new Compactor(store, limits, { ...context, propose, isAtFloor });
+    this.evictor = new ResponseEvictor(store, { propose, isAtFloor });
+    this.timeRecorder = new TimeRecorder(store, { ...context, isAtFloor });
+    this.authorRecorder = new AuthorRecorder({ ...context, isAtFloor });
     this.leases = new LeaseExpiryManager(store, { propose, now: context.now });
     this.onPage = (revision) => {
       this.compactor.holds.renew(revision, context.now());

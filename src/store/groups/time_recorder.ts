@@ -16,8 +16,7 @@ export interface TimeRecorderPorts {
   readonly wallTime: () => number;
   /** The monotonic clock. */
   readonly now: () => Millis;
-  /** Whether all members can read the command. */
-  readonly isAgreed: () => boolean;
+  readonly isAtFloor: () => boolean;
 }
 
 /** A clock that lags further behind the clock that dated the newest revision was set back. */
@@ -47,8 +46,8 @@ export class TimeRecorder {
   beforeWrite(stamp: number): void {
     if (this.isCurrent) return;
     this.isCurrent = true;
-    const { propose, wallTime, isAgreed } = this.ports;
-    if (!isAgreed()) return;
+    const { propose, wallTime, isAtFloor } = this.ports;
+    if (!isAtFloor()) return;
     let second = secondOf(wallTime());
     this.checkClock();
     if (this.suspendedUntilMs !== null) {

@@ -29,10 +29,10 @@ test("whole nodes survive all faults at once, and a seed replays exactly", async
   expect(trace.filter((line) => line.includes("fault: ")).length).toBeGreaterThan(3);
 });
 
-test("an upgrade rejects annotations before its feature level, and records them afterwards", async () => {
-  let missing = ["mark level: annotation refused", "mark level: annotation after an upgrade"];
+test("an upgrade reaches the floor level without a member, and ends a node beside older nodes", async () => {
+  let missing = ["mark level: exit beside an older member", "mark level: floor reached without a member"];
   for (let seed = 1; seed <= 15 && missing.length > 0; seed++) {
-    const { unreached } = await child.run({ seed, isWhole: true, faults: ["levels"], nodes: 2 });
+    const { unreached } = await child.run({ seed, isWhole: true, faults: ["levels"], nodes: 1, clients: 1 });
     missing = missing.filter((name) => unreached.includes(name));
   }
   expect(missing).toEqual([]);

@@ -296,8 +296,7 @@ function compaction(
   const { cluster, space, reference } = session;
   const { compactions } = cluster.ledger;
   reference.requestedCompactions.push({ from: revision, to: revision });
-  // An old feature level cannot record a compaction at revision 1.
-  const isRepeated = revision <= (compactions.get(space) ?? 0) && (revision > 1 || !cluster.plan.faults.has("levels"));
+  const isRepeated = revision <= (compactions.get(space) ?? 0);
   const outcomes = isRepeated ? [compacted] : [success, compacted];
   const onSuccess = (response: unknown): unknown => {
     compactions.set(space, Math.max(revision, compactions.get(space) ?? 0));

@@ -87,7 +87,6 @@ export function drawApply(
       apply.result = result;
       if (!result.ok && options.ifRevision === undefined) mark("client: apply refuses a hotfix");
       if (!result.ok) return result;
-      if (result.hotfixes === null && !dryRun) mark("client: apply below the level of deployments");
       const count = dryRun ? 0 : namesOf(result).length;
       // Most undos should have something to revert.
       if (count > 0 || draw.session.lastApply === null)
@@ -102,9 +101,8 @@ export function drawApply(
     },
     // The check of effects covers the permission to write.
     needs: (user) => user.may("read", span),
-    needsAnnotations: failOnHotfix === true || options.message !== undefined,
     tolerates: ["FORBIDDEN", "COMPACTED", "FUTURE_REVISION", "PRECONDITION_FAILED", "UPGRADE_NEEDED"],
-    expect: (store, next) => expectConflict(store, apply) ?? expectApply(store, next, apply),
+    expect: (store) => expectConflict(store, apply) ?? expectApply(store, apply),
   };
 }
 
@@ -179,11 +177,9 @@ function expectConflict(store: ReferenceStore, apply: Apply): object | null {
   return { ok: false, revision: store.revision, conflicts: areWrites };
 }
 
-function expectApply(store: ReferenceStore, next: ReferenceStore, apply: Apply): object {
+function expectApply(store: ReferenceStore, apply: Apply): object {
   const { draw, span, wanted, options, result } = apply;
   const isGuarded = options.failOnHotfix === true;
-  const needsLevel = isGuarded || options.message !== undefined;
-  if (needsLevel && !draw.session.cluster.hasAnnotations) return { error: "UPGRADE_NEEDED" };
   if ([...wanted.keys()].some((key) => (store.keys.get(key)?.lease ?? 0) !== 0))
     return { error: "PRECONDITION_FAILED" };
 
@@ -206,24 +202,20 @@ function expectApply(store: ReferenceStore, next: ReferenceStore, apply: Apply):
     return { ok: false, revision: store.revision, conflicts };
   }
 
-  const isUnmarked =
-    !needsLevel &&
-    draw.mayLackAnnotations &&
-    (result?.ok === true ? result.hotfixes === null : next.changesAfter(store.revision)[0]?.annotation === null);
   const keepsHotfixes = options.failOnHotfix ?? options.ifRevision === undefined;
-  if (keepsHotfixes && !isUnmarked && changes.some(isHotfix)) return { error: "PRECONDITION_FAILED" };
+  if (keepsHotfixes && changes.some(isHotfix)) return { error: "PRECONDITION_FAILED" };
   if (options.dryRun !== true) {
     const lastWrites = new Map(store.changesAfter(0).map((change) => [change.key, change]));
     const adopted = plan.filter(
-      ({ key, fate }) => fate === "unchanged" && !isUnmarked && lastWrites.get(key)?.annotation?.isDeployment !== true,
+      ({ key, fate }) => fate === "unchanged" && lastWrites.get(key)?.annotation?.isDeployment !== true,
     );
     const then = [...changes, ...adopted].map(({ key }) => commandOf(apply, key));
-    const annotation = annotationOf(options.message, !isUnmarked) ?? undefined;
+    const annotation = annotationOf(options.message, true) ?? undefined;
     store.execute({ kind: "txn", conditions: [], then, else: [], annotation });
   }
   const names = (wantedFate: PlannedKey["fate"]): readonly string[] =>
     changes.flatMap(({ key, fate }) => (fate === wantedFate ? nameIn(span, key) : []));
-  const hotfixes = isUnmarked ? null : keepsHotfixes ? [] : areHotfixes;
+  const hotfixes = keepsHotfixes ? [] : areHotfixes;
   return {
     ok: true,
     revision: store.revision,

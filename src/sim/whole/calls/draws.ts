@@ -35,8 +35,6 @@ export class Draws {
   /** The state of the session's space when the call is made. */
   readonly store: ReferenceStore;
   readonly startedAt: number;
-  /** Whether the node that serves the call may be below the feature level of annotations. */
-  readonly mayLackAnnotations: boolean;
   /** The revisions that a restore has skipped end here. */
   private readonly revisionMin: number;
   private hasOptions = true;
@@ -51,7 +49,6 @@ export class Draws {
     this.mix = session.cluster.mix;
     const { reference } = session;
     this.reference = reference;
-    this.mayLackAnnotations = session.cluster.calls.mayLackAnnotations(session.space);
     this.store = reference.store;
     this.revisionMin = reference.stateAt(0).revision;
     this.startedAt = session.cluster.timeline.now;
@@ -150,7 +147,7 @@ export class Draws {
 
   /** A feature level that the call asks for. */
   level(): number {
-    return this.session.cluster.requestLevel(this.random.integer(1, supportedLevel));
+    return this.random.integer(1, supportedLevel);
   }
 
   ttlMs(): number {

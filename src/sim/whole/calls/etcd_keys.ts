@@ -72,7 +72,6 @@ export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
     };
   },
   "Lease/LeaseGrant"(draw) {
-    const { faults } = draw.session.cluster.plan;
     const request = { ID: draw.chance(0.5) ? 0 : draw.of(chosenLeaseIds), TTL: draw.of([1, 2, 3, 60]) };
     const TTL = Math.max(2, request.TTL);
     return {
@@ -81,8 +80,8 @@ export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
       expect(store, next) {
         const granted = [...next.leases.values()].find(({ id }) => !store.leases.has(id));
         const id = request.ID === 0 ? (granted?.id ?? 0) : storedLeaseId(request.ID).id;
-        const etcd = faults.has("levels") && granted?.restarts === false ? {} : { etcd: { alias: 0n } };
-        const { status } = store.execute({ kind: "lease", request: { kind: "grant", id, ttlMs: 1000 * TTL, ...etcd } });
+        const etcd = { alias: 0n };
+        const { status } = store.execute({ kind: "lease", request: { kind: "grant", id, ttlMs: 1000 * TTL, etcd } });
         return status === "ok" ? { ID: etcdLeaseIdOf(id), TTL } : etcdFailure("leaseExists");
       },
     };

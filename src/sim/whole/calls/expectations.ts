@@ -5,7 +5,7 @@ import { matches } from "../../checks/matches.ts";
 import { covers } from "../../model/reference_policy.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
-import { annotationOf, type Command } from "../../workload/commands.ts";
+import type { Command } from "../../workload/commands.ts";
 import { type KeySpan, spanOf } from "../../workload/operations.ts";
 import type { CommandResponse } from "../../workload/responses.ts";
 import type { FoundKey } from "../../workload/versions.ts";
@@ -13,16 +13,12 @@ import { mayRun, anyUser } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import type { Draws } from "./draws.ts";
 
-export type Expectation = Pick<
-  Call,
-  "expect" | "needs" | "needsAnnotations" | "isStale" | "hasStalePolicy" | "tolerates"
->;
+export type Expectation = Pick<Call, "expect" | "needs" | "isStale" | "hasStalePolicy" | "tolerates">;
 
 /** `formOf` gets every result but those for a missing or existing lease. */
 export function expectCommand(command: Command, formOf: (response: CommandResponse) => unknown): Expectation {
   return {
     needs: mayRun(command),
-    needsAnnotations: annotationOf(command) !== null,
     expect(store) {
       const response = store.execute(command);
       if (response.status === "leaseNotFound") return { error: "LEASE_NOT_FOUND" };

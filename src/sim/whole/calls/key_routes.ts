@@ -298,7 +298,6 @@ function writeKey(draw: Draws, place: KeyPlace, command: Exclude<SimpleCommand, 
       headers: conditionalHeaders(match, noneMatch),
     }),
     needs: mayRun({ ...command, ifRevision: (match ?? noneMatch) === null ? null : 0 }),
-    needsAnnotations: annotation !== undefined,
     expect(store, next) {
       const revision = store.keys.get(key)?.modRevision ?? 0;
       if (lists(match, revision) === false || lists(noneMatch, revision) === true)

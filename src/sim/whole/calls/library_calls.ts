@@ -247,7 +247,6 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
   },
   lastWrite(draw) {
     const query = { kind: "lastWrite", key: draw.key(), revision: draw.chance(0.3) ? draw.revision() : null } as const;
-    const { cluster } = draw.session;
     // The library has no method for this query.
     const operation: ClientOperation<unknown> = {
       kind: "read",
@@ -261,8 +260,7 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
       input: query,
       send: (client, limits) => client.run(operation, limits),
       needs: (user) => user.may("read", query),
-      needsAnnotations: true,
-      expect: (store) => (cluster.hasAnnotations ? expectedResponse(query, store) : { error: "UPGRADE_NEEDED" }),
+      expect: (store) => expectedResponse(query, store),
     };
   },
   "lease.grant"(draw) {

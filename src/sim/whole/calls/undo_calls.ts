@@ -48,7 +48,6 @@ export function drawUndo(draw: Draws): LibraryCall | null {
     },
     // The check of effects covers the permission to write.
     needs: (user) => user.may("read", span),
-    needsAnnotations: options.asDeployment || options.message !== undefined,
     tolerates: ["FORBIDDEN", "COMPACTED"],
     expect(store, next) {
       const isWritten = (change: Change): boolean =>

@@ -107,7 +107,6 @@ export const viewCalls = callsOf({
       },
       // The check of effects covers the permission to write.
       needs: mayRun({ kind: "get", key }),
-      needsAnnotations: annotation !== undefined,
       tolerates: ["OVERLOADED", "OUTCOME_UNKNOWN", "FORBIDDEN"],
       expect(store) {
         const old = store.keys.get(key);

@@ -7,7 +7,7 @@ import { type WholeCluster, recoveryMs } from "../world/whole_cluster.ts";
 import { streamOf, pick, happens } from "../../run/random_draws.ts";
 import { type ProtocolName, plainCall, protocolNames, protocols, makeCall } from "../clients/caller.ts";
 import { check } from "../../run/violation.ts";
-import { defaultSpace, supportedLevel } from "../../../wire/mod.ts";
+import { defaultSpace } from "../../../wire/mod.ts";
 import type { FaultName } from "../../run/plan.ts";
 import { type CallRecord, nameOf } from "./calls.ts";
 import { linksBetween } from "../../world/links.ts";
@@ -159,8 +159,6 @@ export class Availability {
     // A connection between two nodes may still be silent, which only a timeout reveals.
     if (cluster.plan.faults.has("silence")) return;
     await cluster.until(() => stuck() === undefined, failoverMs);
-    // A request that raises the feature level waits for every member, including the lost one.
-    if (hosts.some(({ node }) => node?.view(0).level !== supportedLevel)) return;
     const call = stuck();
     check(call === undefined, "U8", () => `${call && nameOf(call)} still waits ${failoverMs} ms after the election`);
   }

@@ -3,7 +3,6 @@
  * pending. One of them must give the client's response, and must lead to the next state if the call changes anything.
  */
 import { type ErrorCode, ProaError } from "../../../lib/errors.ts";
-import { mark } from "../../../lib/simulation.ts";
 import { defaultSpace, noAuthor } from "../../../wire/mod.ts";
 import type { Reference } from "../../model/reference.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
@@ -35,8 +34,6 @@ export interface Call {
   readonly hasStalePolicy?: boolean;
   /** Whether the call concerns `default`, whatever the space of the client. */
   readonly isOfCluster?: boolean;
-  /** Whether the call must fail below the feature level of annotations. No other call may fail for that reason. */
-  readonly needsAnnotations?: boolean;
   /** Errors that the reference does not predict. */
   readonly tolerates?: readonly ErrorCode[];
   /** Shared by calls that must take effect in order. */
@@ -63,7 +60,6 @@ export interface CallRecord {
   readonly space: string;
   readonly reference: Reference;
   readonly startedAt: number;
-  readonly mayLackAnnotations: boolean;
   floors: Floors;
   /** The oldest policy revision that a node may have had during the call. */
   stalePolicy: number;
@@ -74,8 +70,6 @@ export interface CallRecord {
 
 export interface CallWorld extends Pick<Cluster, "trace" | "timeline" | "hosts" | "plan"> {
   readonly ledger: Ledger;
-  /** Whether any node has applied the feature level of annotations. */
-  readonly hasAnnotations: boolean;
   /** Whether nothing can keep the nodes from serving `space`. */
   isCalm(space: string): boolean;
   stateOf(host: Host): { readonly joinedAt: Floors | null };
@@ -109,15 +103,6 @@ export class CallChecker {
     return { position: ledger.of(space).reference.position, policy };
   }
 
-  /**
-   * Whether a call that begins now may find the cluster below the feature level of annotations. A node that is cut off from
-   * `default` serves the other spaces at the level that it knows.
-   */
-  mayLackAnnotations(space: string): boolean {
-    const { hasAnnotations, plan } = this.world;
-    return !hasAnnotations || (space !== defaultSpace && plan.faults.has("levels"));
-  }
-
   /** Returns the error of the call, or null if it has a result. */
   async run(client: { readonly identity: Identity; readonly space: string }, call: Call): Promise<ProaError | null> {
     const { trace, timeline, ledger, hosts } = this.world;
@@ -133,7 +118,6 @@ export class CallChecker {
       outcome: "unknown",
       effects: [],
       stalePolicy: 0,
-      mayLackAnnotations: this.mayLackAnnotations(space),
     };
     const staleFloors = call.isStale === true ? this.staleFloorsOf(space, call.host) : null;
     const nodes = hosts.map(({ node }) => node);
@@ -177,11 +161,11 @@ export class CallChecker {
     return this.verdictsOf(record, record.floors.policy, requirement).some((verdict) => verdict);
   }
 
-  /** Whether `author` is the user of the call, or none under a policy without users or below the feature level (I15). */
+  /** Whether `author` is the user of the call, or none under a policy without users (I15). */
   isAuthor({ identity, floors, stalePolicy }: CallRecord, author: string): boolean {
-    const { ledger, plan } = this.world;
+    const { ledger } = this.world;
     const policies = ledger.policiesFrom(floors.policy);
-    if (author === noAuthor) return plan.faults.has("levels") || policies.some(({ enabledAt }) => enabledAt === null);
+    if (author === noAuthor) return policies.some(({ enabledAt }) => enabledAt === null);
     // A leader still names the user until it has applied the entry that disables authentication.
     const leaderPolicies = ledger.policiesFrom(Math.min(floors.policy, stalePolicy));
     return author === identity.user && leaderPolicies.some(({ enabledAt }) => enabledAt !== null);
@@ -211,15 +195,11 @@ export class CallChecker {
     }
   }
 
-  private onFailed(record: CallRecord, { code, message, applied, reason }: ProaError): void {
+  private onFailed(record: CallRecord, { code, message, applied }: ProaError): void {
     const { call, space, identity, stalePolicy } = record;
     const text = (): string => `${nameOf(record)} failed with ${code}: ${message}`;
     this.world.trace.note(code.length, () => `call ${record.number} fails with ${code}: ${message}`);
     check(code !== "INTERNAL", "U10", text);
-    if (reason === "no_annotations") {
-      mark("level: annotation refused");
-      check(call.needsAnnotations === true && record.mayLackAnnotations && applied === "no", "U9", text);
-    }
     record.outcome = applied === "no" ? "refused" : "unknown";
     this.counters[record.outcome]++;
     if (call.expect === undefined || call.tolerates?.includes(code) === true || !this.world.isCalm(space)) return;

@@ -40,7 +40,7 @@ export class Operator {
     this.withToken = new Session(this.cluster, "operator with a token", { ...session.options, usesToken: true });
   }
 
-  /** A step may fail, for example because the feature level is too low. */
+  /** A step may fail. */
   async setUp(): Promise<void> {
     const { admin, random } = this;
     const { faults } = this.cluster.plan;
@@ -138,7 +138,7 @@ export class Operator {
     const [learner] = learners;
     const { faults } = cluster.plan;
     const victim = pick(random, cluster.hosts);
-    const mayLose = !this.hasUnknownChange && !this.hasLostMachine && !faults.has("spaces") && !faults.has("levels");
+    const mayLose = !this.hasUnknownChange && !this.hasLostMachine && !faults.has("spaces");
     const isLost = mayLose && happens(random, 0.3) && cluster.survives((host) => host === victim);
     if (isLost) {
       this.hasLostMachine = true;

@@ -53,8 +53,7 @@ export class Workload {
   async startEpisodes(): Promise<void> {
     const { cluster } = this;
     const episodes = drawEpisodes(cluster, this.counter);
-    // Nodes that simulate older builds reject some calls from the start.
-    cluster.isBeforeFaults = !cluster.plan.faults.has("levels");
+    cluster.isBeforeFaults = true;
     for (const { delayMs, play } of episodes) if (delayMs === null) this.run(play());
     await this.awaitCalls();
     cluster.isBeforeFaults = false;

@@ -36,7 +36,7 @@ export async function deployAmongHotfixes(stage: Stage): Promise<void> {
     const error = await makeCall(pipeline, undoOrApply);
     restore();
     // A timeout in each call would prolong the run.
-    if (error !== null && error.reason !== "no_annotations") return;
+    if (error !== null) return;
   }
 }
 

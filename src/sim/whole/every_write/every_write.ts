@@ -41,7 +41,6 @@ export function everyWritePlanOf(plan: Plan): Plan {
 export async function makeEveryWrite(cluster: WholeCluster, reached: Set<string>): Promise<void> {
   cluster.start();
   await awaitOneLeader(cluster);
-  await cluster.until(() => cluster.hasAnnotations);
   const session = new Session(cluster, "writer", asRoot);
   reached.clear();
   await enableUsers(session);

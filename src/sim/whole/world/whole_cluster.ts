@@ -12,8 +12,8 @@ import { Ledger } from "../checks/ledger.ts";
 import { CallChecker } from "../checks/calls.ts";
 import { type MachineState, type SimSecurity, WholeNode } from "./whole_node.ts";
 import { streamOf, happens, pick } from "../../run/random_draws.ts";
-import { mark } from "../../../lib/simulation.ts";
-import { defaultSpace, featureLevels, supportedLevel } from "../../../wire/mod.ts";
+import type { ProaError } from "../../../lib/errors.ts";
+import { defaultSpace } from "../../../wire/mod.ts";
 import { assert } from "../../../lib/assert.ts";
 import type { ServiceLimits } from "../../../service/limits.ts";
 import { SimClock } from "../../world/clock.ts";
@@ -40,6 +40,7 @@ const harmlessFaults: readonly FaultName[] = [
   "spares",
   "strandings",
   "old-copies",
+  "levels",
 ];
 
 export interface ClientMachine {
@@ -71,8 +72,10 @@ export class WholeCluster extends Cluster {
   haveFaultsEnded = false;
   serviceLimits: Partial<ServiceLimits> = {};
   checksRetention = false;
-  /** The highest feature level that an operator may have asked for. A new cluster asks for that of its build. */
-  requestedLevel = supportedLevel;
+  /** Whether the first leader sets the level of this build. */
+  founds = true;
+  /** Called when a node ends itself. */
+  onExit: (error: ProaError) => void = (error) => this.fail(error);
   /** Called when a node has opened its ports. */
   onListening: (host: Host) => void = () => undefined;
   /** Called shortly before some of the faults of a node. */
@@ -88,13 +91,12 @@ export class WholeCluster extends Cluster {
     super(plan, write, () => undefined);
     this.random = streamOf(plan.seed, "whole cluster");
     this.sockets = new Sockets(this.timeline, this.network, plan, happens(this.random, 0.7));
-    const level = plan.faults.has("levels") ? drawOlderLevel(this.random) : supportedLevel;
     for (const host of this.machines) {
       const address = `10.0.0.${host.id}`;
       this.sockets.names.set(`n${host.id}`, address);
       this.states.set(host, {
         address,
-        level: host.id > plan.nodes ? supportedLevel : level,
+        build: "current",
         isDiskFull: false,
         isMemoryFull: false,
         joined: null,
@@ -107,16 +109,6 @@ export class WholeCluster extends Cluster {
     const state = this.states.get(host);
     assert(state !== undefined, "an unknown machine");
     return state;
-  }
-
-  get hasAnnotations(): boolean {
-    return this.groups.of(0).level >= featureLevels.annotations;
-  }
-
-  /** Notes that an operator asks for `level`, and returns it. */
-  requestLevel(level: number): number {
-    this.requestedLevel = Math.max(this.requestedLevel, level);
-    return level;
   }
 
   /** Null while the machine is down. */
@@ -253,23 +245,8 @@ export class WholeCluster extends Cluster {
       super.onApplied(watched, entry, store);
       if (group === 0 && store.revision > revision && this.isCalm(defaultSpace)) this.checkTime(store);
       ledger.compare(watched, entry, store);
-      if (reference.annotatedIndex === entry.index) this.onAnnotated(group, entry);
     }
-    if (!ledger.record(group, entry, store)) return;
-    const { voters, learners } = this.safety.configurations.current.membership;
-    const older = [...voters, ...learners].find((id) => this.stateOf(this.host(id)).level < store.level);
-    check(older === undefined, "U9", () => `the cluster is at level ${store.level}, which n${older} does not support`);
-    const isRequested = store.level < featureLevels.annotations || store.level <= this.requestedLevel;
-    check(isRequested, "U9", () => `the cluster is at level ${store.level}, which no operator has asked for`);
-  }
-
-  private onAnnotated(group: number, { index }: Entry): void {
-    check(
-      this.hasAnnotations,
-      "U9",
-      () => `entry ${index} of group ${group} has an annotation below its feature level`,
-    );
-    if (this.plan.faults.has("levels")) mark("level: annotation after an upgrade");
+    ledger.record(group, entry, store);
   }
 
   /** Without faults, the time of a revision is that of its write. */
@@ -284,9 +261,4 @@ export class WholeCluster extends Cluster {
     if (whole !== undefined) this.sockets.end(whole.process, this.isKilling ? "killed" : "powerCut");
     super.onDown(host);
   }
-}
-
-/** Most upgrades start from the previous level. */
-function drawOlderLevel(random: Random): number {
-  return happens(random, 0.4) ? supportedLevel - 1 : random.integer(0, supportedLevel - 1);
 }

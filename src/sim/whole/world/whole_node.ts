@@ -27,15 +27,22 @@ import type { Quarantine } from "../../../storage/mod.ts";
 import type { ScrubRecord, ScrubSchedule } from "../../../store/groups/mod.ts";
 import type { ValueCache } from "../../../store/mod.ts";
 import type { Rpc } from "../../../protocols/etcd/rpc.ts";
+import type { ProaError } from "../../../lib/errors.ts";
+import { floorLevel, supportedLevel } from "../../../wire/mod.ts";
 import { etcdMethodName } from "../coverage.ts";
 
 export type ScrubTimes = Pick<ScrubSchedule, "intervalMs" | "startDelayMs">;
 
+/**
+ * A simulated build differs only in the feature level. The `previous` release knows the floor level, but accepts writes
+ * below it and does not raise it. An `older` release does not know the floor level.
+ */
+export type Build = "older" | "previous" | "current";
+
 /** What survives a restart besides the disk, and the faults of a machine that only the service notices. */
 export interface MachineState {
   address: string;
-  /** The feature level of the installed build. */
-  level: number;
+  build: Build;
   isDiskFull: boolean;
   /** The space that is left on a full disk. Default: 10 MiB. */
   freeBytes?: number;
@@ -73,6 +80,8 @@ interface NodeWorld extends Pick<Cluster, "plan">, TargetWorld {
   /** Null if nodes scrub only on request. */
   readonly scrubTimes: ScrubTimes | null;
   readonly etcdMethods: Map<string, Rpc>;
+  readonly founds: boolean;
+  readonly onExit: (error: ProaError) => void;
   newSecurity(host: Host, logger: Logger): SimSecurity | null;
   stateOf(host: Host): MachineState;
   areConnected(a: number, b: number): boolean;
@@ -108,7 +117,8 @@ export class WholeNode {
     const peerPort = new PeerPort(ports.transport, machine, this.security, (id) => cluster.areConnected(host.id, id));
     this.running = new ProcessDisposals(this.process);
     const servers = machine.joined === null ? config.bootstrap.servers : [serverOf(host.id)];
-    const own = { servers, clusterKey: clusterKey.fingerprint, knownLevel: machine.level, etcd: `n${host.id}:3` };
+    const knownLevel = { older: floorLevel - 1, previous: floorLevel, current: supportedLevel }[machine.build];
+    const own = { servers, clusterKey: clusterKey.fingerprint, knownLevel, etcd: `n${host.id}:3` };
     const base = simPlatform(sockets, this.process, clock, random);
     const wallTime = (): number => base.wallTime() + host.wallOffsetMs;
     const platform: ServicePlatform = {
@@ -119,8 +129,6 @@ export class WholeNode {
       resolveHost: (name) => Promise.resolve([sockets.names.get(name) ?? []].flat()),
       openBackupTarget: (address) => Promise.resolve(memoryTarget(address, cluster, clock)),
     };
-    const acceptsConnections = (address: string): Promise<boolean> =>
-      Promise.resolve(servers.some(({ id, replicate }) => replicate === address && cluster.areConnected(host.id, id)));
     const scrubSchedule = cluster.scrubTimes && {
       ...cluster.scrubTimes,
       record: machine.scrub ?? { last: null, running: null },
@@ -130,11 +138,13 @@ export class WholeNode {
       config: { ...config, ...own, ...(this.security !== null && { transportKind: "tcp" }) },
       ports: { ...ports, transport: peerPort, wallTime, ...(scrubSchedule && { scrubSchedule }) },
       health: { ...healthOf(host, machine, cache), process: random.integer(1, 2 ** 30) },
-      founding: cluster.plan.faults.has("levels") ? null : { acceptsConnections },
+      founds: cluster.founds,
+      exit: (error) => cluster.onExit(error),
     };
     const assembled = assembleNode(assembly, this.running);
     const { member } = assembled;
     this.node = assembled.node;
+    if (machine.build !== "current") this.node.floorObstacle = null;
     for (const server of machine.joined ?? []) member.relocate(server);
     const discovery = new PeerDiscovery({
       clock,
