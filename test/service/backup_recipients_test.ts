@@ -1,5 +1,7 @@
 /** A schedule of backups needs recipients, or the operator's choice of `none`. */
 import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { decrypt, encrypt, parseRecipients } from "../../src/service/backup/encryption.ts";
 import { recipientsIn, scheduleRecord } from "../../src/service/backup/schedule.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
@@ -16,6 +18,18 @@ test("a follower rejects a schedule without recipients, and changes no other set
     expect(await rejection(admin.changeSettings(change))).toMatchObject({ code: "INVALID_REQUEST", applied: "no" });
     expect(await admin.settings()).toEqual(before);
   }));
+
+test("post-quantum recipients work, but not together with classic ones", async () => {
+  const keys = readFileSync(new URL("post_quantum_identity.txt", import.meta.url), "utf8");
+  const [hybrid = "", identity = ""] = keys.match(/age1pq1\w+|AGE-SECRET-KEY-\S+/g) ?? [];
+  const encrypted = await encrypt(new Blob(["data"]).stream(), await parseRecipients(hybrid));
+  expect(Buffer.concat(await Array.fromAsync(decrypt(encrypted, [identity], "file"))).toString()).toBe("data");
+
+  const mixed = [hybrid, "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg"];
+  const error = { code: "INVALID_REQUEST", message: expect.stringContaining("mix post-quantum keys") };
+  expect(await rejection(parseRecipients(mixed.join()))).toMatchObject(error);
+  expect(await rejection(encrypt(new Blob([]).stream(), mixed))).toMatchObject(error);
+});
 
 test("none is remembered for later addresses, and is not stored as a recipient", () =>
   inVirtualTime({ nodes: 1 }, async ({ client: { admin }, leader }) => {

@@ -30,7 +30,15 @@ export async function parseRecipients(text: string): Promise<readonly string[]> 
       throw invalid(`recipient ${at + 1} is not a valid public key, which begins with age1`);
     }
   }
+  rejectMixedKinds(recipients);
   return recipients;
+}
+
+/** age rejects such a list, because the classic key would leave the file open to a quantum computer. */
+function rejectMixedKinds(recipients: readonly string[]): void {
+  if (new Set(recipients.map((recipient) => /^age1(?:tag)?pq1/.test(recipient))).size === 1) return;
+  const invalid = invalidRequestTo("encrypt backups", "specify only post-quantum keys, or only classic keys");
+  throw invalid("the recipients mix post-quantum keys (age1pq1, age1tagpq1) and classic keys");
 }
 
 /** Returns `plain` itself if there are no recipients. `size` maps the length of the input to that of the output. */
@@ -39,6 +47,7 @@ export async function encrypt(
   recipients: readonly string[],
 ): Promise<Bytes & { readonly size: (plainBytes: number) => number }> {
   if (recipients.length === 0) return Object.assign(plain, { size: (plainBytes: number) => plainBytes });
+  rejectMixedKinds(recipients); // Compatibility (0.7.0): it accepts and stores such a list
   const encrypter = new (await import("age-encryption")).Encrypter();
   for (const recipient of recipients) encrypter.addRecipient(recipient);
   return encrypter.encrypt(plain);
