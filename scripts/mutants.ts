@@ -122,8 +122,7 @@ async function runBun(directory: string, args: readonly string[], env: Scenario[
 async function testScenario(directory: string, { file, title, env }: Scenario): Promise<Outcome> {
   const args = ["test", `--timeout=${patienceMs}`, `./${file}`, "-t", RegExp.escape(title)];
   const key = JSON.stringify([args, env]);
-  const baseline = baselines.get(key) ?? runBun(dirname(import.meta.dirname), args, env);
-  baselines.set(key, baseline);
+  const baseline = baselines.getOrInsertComputed(key, () => runBun(dirname(import.meta.dirname), args, env));
   const [, original, status] = await baseline;
   if (status !== 0 || !/^ 1 pass$/m.test(original)) return { kind: "broken", message: original.trim() };
   return outcomeOfTests(await runBun(directory, args, env), 0);

@@ -42,9 +42,7 @@ export function clusterChoiceOf(context: Context): ClusterChoice {
       ),
     onRecovery: (endpoint) => output.note(`proa: continuing in the cluster that was recovered at ${endpoint}`),
   };
-  const choice = choices.get(endpoints.join()) ?? new ClusterChoice(endpoints, listener);
-  choices.set(endpoints.join(), choice);
-  return choice;
+  return choices.getOrInsertComputed(endpoints.join(), () => new ClusterChoice(endpoints, listener));
 }
 
 /** Each space gets the full timeout, so that one without a quorum does not use up the time of the others. */

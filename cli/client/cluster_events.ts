@@ -102,7 +102,7 @@ export class ClusterEvents {
         return;
       }
       this.reportLoss(source, failure?.text ?? "has stopped");
-      const areAllLost = [...this.sources.values()].every(({ isLost }) => isLost);
+      const areAllLost = this.sources.values().every(({ isLost }) => isLost);
       if (areAllLost && isOtherCluster(failure?.rejection)) this.problem = failure.rejection;
     }
   }

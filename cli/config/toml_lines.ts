@@ -67,7 +67,7 @@ function scanLine(line: string, before: ScanState): ScanState {
 function recordLine(lines: Map<string, number>, path: readonly string[], line: number): void {
   path.forEach((_, at) => {
     const name = path.slice(0, at + 1).join(".");
-    if (!lines.has(name)) lines.set(name, line);
+    lines.getOrInsert(name, line);
   });
 }
 

@@ -57,8 +57,7 @@ export function readIni(text: string, file = "-"): IniDocument {
   >();
   for (const { key, line, value, isBlank } of entries) {
     const name = key.replace(/\[\]$/, ""); // an element of a PHP array
-    const group = groups.get(name) ?? { line, values: [], isBlank, isList: name !== key };
-    groups.set(name, group);
+    const group = groups.getOrInsert(name, { line, values: [], isBlank, isList: name !== key });
     if (group.values.push(value) === 1 || group.isList) continue;
     group.isList = true;
     reader.notes.add("repeated", line);

@@ -11,8 +11,7 @@ export class LineNotes<Kind extends string> {
   constructor(private readonly texts: Readonly<Record<Kind, string>>) {}
 
   add(kind: Kind, line: number): void {
-    const lines = this.lines.get(kind) ?? [];
-    this.lines.set(kind, lines);
+    const lines = this.lines.getOrInsert(kind, []);
     if (lines.length < linesMax && lines.at(-1) !== line) lines.push(line);
   }
 

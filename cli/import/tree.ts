@@ -74,9 +74,7 @@ function hasBlank(value: unknown, depth: number): boolean {
 }
 
 function leafFields(key: string, value: unknown): Readonly<Record<string, unknown>> {
-  return value instanceof Uint8Array
-    ? { key, value_b64: Buffer.from(value).toString("base64") }
-    : { key, value: valueText(value) };
+  return value instanceof Uint8Array ? { key, value_b64: value.toBase64() } : { key, value: valueText(value) };
 }
 
 /** A pair whose line is looked up only for an error. Throws USAGE. */

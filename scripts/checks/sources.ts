@@ -87,9 +87,7 @@ export class Sources {
   }
 
   private referencesOf(path: string): References {
-    const references = this.references.get(path) ?? this.findReferences(path, this.codeOf(path));
-    this.references.set(path, references);
-    return references;
+    return this.references.getOrInsertComputed(path, () => this.findReferences(path, this.codeOf(path)));
   }
 
   /** The text of a program without its comments. */

@@ -65,8 +65,7 @@ export function policyStateOf(
   roles: readonly Role[],
 ): PolicyState {
   const holders = new Map<string, [string, string][]>();
-  for (const { name, roles: held } of users)
-    for (const role of held) if (holders.get(role)?.push([name, name]) === undefined) holders.set(role, [[name, name]]);
+  for (const { name, roles: held } of users) for (const role of held) holders.getOrInsert(role, []).push([name, name]);
   return {
     enabled,
     secret,

@@ -27,7 +27,7 @@ export function authorizationOf(credentials: Credentials): string {
     if (typeof given[name] !== "string") throw wrongType(`credentials.${name}`, "a string", given[name]);
   if ("token" in credentials) return `Bearer ${checkedToken(credentials.token.trim())}`;
   const bytes = new TextEncoder().encode(`${credentials.user}:${credentials.password}`);
-  return `Basic ${btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""))}`;
+  return `Basic ${bytes.toBase64()}`;
 }
 
 function checkedToken(token: string): string {

@@ -131,8 +131,7 @@ const claims = new Map<number, Promise<Socket | null>>();
  */
 async function isClaimed(port: number): Promise<boolean> {
   const first = port - (port % claimSize);
-  const claim = claims.get(first) ?? bindUdp("127.0.0.1", first);
-  claims.set(first, claim);
+  const claim = claims.getOrInsertComputed(first, () => bindUdp("127.0.0.1", first));
   return (await claim) !== null && port !== first;
 }
 

@@ -11,9 +11,7 @@ export class Causes {
   add(event: NodeEvent): void {
     const name = keyOf(event);
     if (name === null) return;
-    const others = this.byKey.get(name);
-    if (others === undefined) this.byKey.set(name, [event]);
-    else others.push(event);
+    this.byKey.getOrInsert(name, []).push(event);
   }
 
   /** The known causes of `event` on other nodes. Events of its own node are already ordered. */

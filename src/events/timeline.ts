@@ -23,8 +23,7 @@ export class CausalTimeline {
   /** The events of each node must be added in order. */
   add(event: ReceivedEvent): void {
     const { known, json } = event;
-    const queue = this.waiting.get(json.node) ?? new RingQueue<ReceivedEvent>();
-    this.waiting.set(json.node, queue);
+    const queue = this.waiting.getOrInsertComputed(json.node, () => new RingQueue<ReceivedEvent>());
     queue.push(event);
     if (known === null) return;
     this.blockers.set(known, []);
@@ -95,8 +94,7 @@ class ClockOffsets {
 
   /** Records a cause and its effect on different nodes. */
   compare(cause: NodeEvent, effect: NodeEvent): void {
-    const delaysFromNode = this.minDelayMs.get(cause.node) ?? new Map<number, number>();
-    this.minDelayMs.set(cause.node, delaysFromNode);
+    const delaysFromNode = this.minDelayMs.getOrInsertComputed(cause.node, () => new Map<number, number>());
     const ms = effect.time - cause.time;
     if (ms < (delaysFromNode.get(effect.node) ?? Infinity)) delaysFromNode.set(effect.node, ms);
   }

@@ -96,8 +96,7 @@ export class FaultyRequests {
       delayMs += waitMs;
     if (impairment.delayMs === 0 && impairment.drop === 0) return arrive(true);
     const name = `${direction.from}→${direction.to}`;
-    const line = this.lines.get(name) ?? new DelayLine(timers, true);
-    this.lines.set(name, line);
+    const line = this.lines.getOrInsertComputed(name, () => new DelayLine(timers, true));
     const isInFlight = line.push(delayMs, () => arrive(!this.isBroken(direction)));
     if (!isInFlight) arrive(false);
   }

@@ -89,8 +89,6 @@ export class FaultyTransport implements Transport {
 
   private lineTo(peer: NodeId): DelayLine {
     const { timers, isOrdered } = this.options;
-    const line = this.lines.get(peer) ?? new DelayLine(timers, isOrdered);
-    this.lines.set(peer, line);
-    return line;
+    return this.lines.getOrInsertComputed(peer, () => new DelayLine(timers, isOrdered));
   }
 }

@@ -12,6 +12,16 @@ export class BoundedMap<K, V> extends Map<K, V> {
     return this;
   }
 
+  /** The inherited method would bypass {@link set}, and thus the limit. */
+  override getOrInsert(key: K, value: V): V {
+    return this.getOrInsertComputed(key, () => value);
+  }
+
+  override getOrInsertComputed(key: K, compute: (key: K) => V): V {
+    if (!this.has(key)) this.set(key, compute(key));
+    return this.get(key) as V;
+  }
+
   /** Like {@link set}, but a key that exists also becomes the newest. */
   renew(key: K, value: V): void {
     this.delete(key);

@@ -48,5 +48,5 @@ export const systemPlatform: Platform = {
 
 /** `length` random bytes as hexadecimal digits. */
 export function randomHex(platform: Platform, length: number): string {
-  return Array.from(platform.randomBytes(length), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return platform.randomBytes(length).toHex();
 }

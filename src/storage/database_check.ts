@@ -69,8 +69,6 @@ export class DatabaseCheck {
   }
 
   private statement(sql: string): SqliteStatement {
-    const statement = this.prepared.get(sql) ?? this.database.prepare(sql);
-    this.prepared.set(sql, statement);
-    return statement;
+    return this.prepared.getOrInsertComputed(sql, () => this.database.prepare(sql));
   }
 }

@@ -51,7 +51,7 @@ export class DatabaseFiles {
 
   /** Whether a start would find all that SQLite has written. `walFrames` is null if SQLite cannot count them. */
   areComplete(walFrames: number | null): boolean {
-    if (![...this.inodes.keys()].every((file) => this.isInPlace(file))) return false;
+    if (!this.inodes.keys().every((file) => this.isInPlace(file))) return false;
     const check = (): boolean => {
       const wal = readWal(join(this.directory, `${databaseFile}-wal`));
       // A start takes a corrupt last transaction for a torn write, and discards it.

@@ -319,9 +319,7 @@ export class StoredLog {
   }
 
   private prepared(query: string): SqliteStatement {
-    const statement = this.statements.get(query) ?? this.database.prepare(query);
-    this.statements.set(query, statement);
-    return statement;
+    return this.statements.getOrInsertComputed(query, () => this.database.prepare(query));
   }
 
   private first(query: string, ...parameters: readonly SqliteParameter[]): SqliteRow | null {

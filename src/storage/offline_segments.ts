@@ -80,8 +80,7 @@ export class OfflineSegments extends DiscardedSegments {
     if (scratch === null) return this.files.append(name, offset, bytes);
     wrapTemporaryFileErrors(scratch, () => {
       const group = Number.parseInt(name, 10);
-      const file = this.scratchFiles.get(group) ?? createUnnamedFile(scratch);
-      this.scratchFiles.set(group, file);
+      const file = this.scratchFiles.getOrInsertComputed(group, () => createUnnamedFile(scratch));
       const start = file.size - offset;
       file.append(bytes);
       this.temporary.set(name, { file, start, end: file.size });

@@ -203,7 +203,7 @@ export class ReplicaRepair {
   /** A group without a floor gets its note at the next start. A group that the log lacks keeps its note, and so waits. */
   private noteFloors(building: string, rows: readonly GroupRow[]): void {
     assert(
-      [...this.floors.keys()].every((group) => rows.some((row) => row.group === group)),
+      this.floors.keys().every((group) => rows.some((row) => row.group === group)),
       "a floor without a log",
     );
     const { directory } = this.location;

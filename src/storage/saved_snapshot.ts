@@ -116,7 +116,7 @@ export function verifyDigest(file: RandomAccessFile): string {
   for (const chunk of chunksOfFile(sectionOf(file, { length: end }))) hash.update(chunk);
   const found = file.read({ position: end, length: digestBytes });
   const digest = hash.digest("hex");
-  if (Buffer.from(found).toString("hex") !== digest) throw new CorruptError("the file does not match its digest");
+  if (found.toHex() !== digest) throw new CorruptError("the file does not match its digest");
   return digest;
 }
 

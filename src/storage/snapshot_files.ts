@@ -163,9 +163,7 @@ class SnapshotFiles implements SnapshotStore {
   private trackFile(name: string): void {
     const group = parseSnapshotName(name.replace(temporarySuffix, ""))?.group;
     if (this.filesByGroup === null || group === undefined) return;
-    const known = this.filesByGroup.get(group);
-    if (known === undefined) this.filesByGroup.set(group, new Set([name]));
-    else known.add(name);
+    this.filesByGroup.getOrInsertComputed(group, () => new Set()).add(name);
   }
 
   /** Need not be durable: a file that reappears after a power failure is removed again. `replace` removes it instead. */
@@ -208,8 +206,7 @@ class SnapshotFiles implements SnapshotStore {
     const read = source === "disk" ? readUncached : undefined;
     const file = reading(() => this.descriptors.open(path, source === "disk" ? "uncached" : "r"));
     const { size } = closingOnError(file, () => reading(() => fstatSync(file.descriptor())));
-    const open = this.openFiles.get(name) ?? { readers: new Set(), free: null };
-    this.openFiles.set(name, open);
+    const open = this.openFiles.getOrInsertComputed(name, () => ({ readers: new Set(), free: null }));
     open.readers.add(file);
     return new SnapshotDecoder(name, {
       size,

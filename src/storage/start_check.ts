@@ -226,7 +226,7 @@ class GroupFiles {
     const names = orNull(() => namesIn(join(log.directory, snapshotsDirectory))) ?? [];
     for (const name of names) {
       const group = parseSnapshotName(name)?.group;
-      this.snapshotNames.set(group, [...(this.snapshotNames.get(group) ?? []), name]);
+      this.snapshotNames.getOrInsert(group, []).push(name);
     }
   }
 

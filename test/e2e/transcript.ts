@@ -115,13 +115,9 @@ function linesOf(results: string, at: number, shell: Finished): readonly string[
 function fits(expected: readonly string[], actual: readonly string[]): boolean {
   const pattern = expected.map((line) => {
     if (line === "…") return "(?:[^\\n]*\\n)*?";
-    return `${line.split("…").map(escaped).join("[^\\n]*")}\\n`;
+    return `${line.split("…").map(RegExp.escape).join("[^\\n]*")}\\n`;
   });
   return new RegExp(`^${pattern.join("")}$`).test(actual.map((line) => `${line}\n`).join(""));
-}
-
-function escaped(text: string): string {
-  return text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 }
 
 /** Rewrites the steps that went another way. */

@@ -36,7 +36,7 @@ export async function incr({ by, requestId, ...typed }: RequestOf<"kv incr">, co
     const id = requestId === undefined ? undefined : attemptRequestId(requestId, attempts);
     const body = txnOf(key, counter, next);
     // Identifies a retry. It omits the sum, which can differ then.
-    const headers = { "Idempotency-Fingerprint": `incr ${Buffer.from(key).toString("hex")} ${String(by)}` };
+    const headers = { "Idempotency-Fingerprint": `incr ${key.toHex()} ${String(by)}` };
     const outcome = await callKeyRoute(
       client,
       "POST /v1/txn",

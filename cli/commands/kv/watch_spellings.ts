@@ -67,9 +67,7 @@ export class Spellings {
       const path = actual + (twins.get(name) ?? name);
       if (path !== parent + name) this.actualPaths.set(parent + name, path);
       if (rest.length === 0) continue;
-      const group = below.get(path) ?? [];
-      group.push({ parent: `${parent}${name}/`, parts: rest });
-      below.set(path, group);
+      below.getOrInsert(path, []).push({ parent: `${parent}${name}/`, parts: rest });
     }
     for (const [path, group] of below) {
       const child = join(this.root, path);

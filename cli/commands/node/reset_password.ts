@@ -19,7 +19,7 @@ export async function resetPassword(options: RequestOf<"node reset-password">, c
   const digest = await digestOfPassword(password);
   const path = resetRequestPath(data);
   const owner = statSync(dataPath(data, "node.json")); // written by the user that runs the node
-  replaceFile(path, Buffer.from(digest).toString("base64"), { owner, isEnforced: true, isVolatile: true });
+  replaceFile(path, digest.toBase64(), { owner, isEnforced: true, isVolatile: true });
   if (await waitUntil(performance.now() + (context.globals.timeoutMs ?? timeoutMsDefault), () => !existsSync(path)))
     return context.output.confirmation({ user: "root", node_id: id }, "ok user root has a new password");
   rmSync(path, { force: true });

@@ -53,12 +53,7 @@ export class Planner {
     { puts, kept = [] }: WantedPuts,
   ) {
     this.undecided = new Map(kept.map((key) => [keyText(key), []]));
-    for (const put of puts) {
-      const name = keyText(put.key);
-      const earlier = this.undecided.get(name);
-      if (earlier === undefined) this.undecided.set(name, [put]);
-      else earlier.push(put);
-    }
+    for (const put of puts) this.undecided.getOrInsert(keyText(put.key), []).push(put);
   }
 
   /** The decision for a key that exists. */

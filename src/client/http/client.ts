@@ -217,10 +217,10 @@ export class HttpClient {
   /** The error if no endpoint accepted the request in time: the last rejection, a timeout, or UNREACHABLE. */
   private finalError({ operationName }: ClientRequest, { failures, attempts, rejection }: Discovery): ProaError {
     if (rejection) {
-      const final = [...failures.values()].every((failure) => failure.rejection?.code === "REMOVED"); // permanent
+      const final = failures.values().every((failure) => failure.rejection?.code === "REMOVED"); // permanent
       return rejection.with({ applied: "no", attempts, final });
     }
-    const areAllDown = failures.size > 0 && [...failures.values()].every(({ isDown }) => isDown);
+    const areAllDown = failures.size > 0 && failures.values().every(({ isDown }) => isDown);
     if (this.remainingMs() > 0 || areAllDown) return noEndpointError(operationName, attempts);
     const hint = ["allow more time, such as --timeout 1m, or look for a slow node: ", proa`cluster status`];
     return new ProaError("READ_TIMEOUT", { action: operationName, problem: "timed out" }, { hint, attempts });

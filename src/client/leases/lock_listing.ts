@@ -17,9 +17,7 @@ export async function readLockKeys(
   prefix: string,
   { timeoutMs, signal }: CallOptions,
 ): Promise<LockKey[]> {
-  const keys: LockKey[] = [];
-  for await (const item of client.scan({ prefix }, { timeoutMs, signal })) keys.push(lockKeyOf(item));
-  return keys;
+  return Array.fromAsync(client.scan({ prefix }, { timeoutMs, signal }), lockKeyOf);
 }
 
 /** Converts a stored key for lock_entries.ts. */

@@ -54,7 +54,7 @@ export const textCodec: Codec<string, string> = {
       : Promise.reject(
           new ValidationError(key, `expected a string, got ${typeName(value)}; json() stores other values`),
         ),
-  decode: (item) => new Promise((resolve) => resolve(convert(item.key, () => item.text))),
+  decode: (item) => Promise.try(() => convert(item.key, () => item.text)),
 };
 
 /** A write validates the value as it will be read back, so a field that JSON drops or changes is caught early. */

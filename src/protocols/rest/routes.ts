@@ -50,8 +50,7 @@ const metaHandlers = routeHandlers({
       );
       return `${JSON.stringify(document)}\n`;
     };
-    const text = openapiTexts.get(routes) ?? generate();
-    openapiTexts.set(routes, text);
+    const text = openapiTexts.getOrInsertComputed(routes, generate);
     return new ServerResponse(await text, { headers: { ...viewHeaders(context), "content-type": "application/json" } });
   },
 });

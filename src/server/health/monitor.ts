@@ -426,9 +426,7 @@ export class HealthMonitor implements NodeHealth {
   }
 
   private checkOf(group: GroupId): HashCheck {
-    const check = this.checks.get(group) ?? new HashCheck(this.node.id);
-    this.checks.set(group, check);
-    return check;
+    return this.checks.getOrInsertComputed(group, () => new HashCheck(this.node.id));
   }
 
   private get policies(): ReadonlyMap<NodeId, number> {

@@ -54,10 +54,7 @@ export class CaTrust {
 
   statusOf(certificate: ClientCertificate): CertificateStatus {
     const { state } = this;
-    let status = state.statuses.get(certificate);
-    if (status === undefined)
-      state.statuses.set(certificate, (status = statusIn(state, certificate, this.cryptography)));
-    return status;
+    return state.statuses.getOrInsertComputed(certificate, () => statusIn(state, certificate, this.cryptography));
   }
 
   /**

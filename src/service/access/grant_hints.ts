@@ -170,7 +170,7 @@ function rangeArguments({ start, end }: KeyRange): readonly string[] {
 function keyArguments(keys: readonly Uint8Array[]): readonly string[] {
   const texts = keys.flatMap((key) => utf8Text(key) ?? []).filter(isTypable);
   if (texts.length === keys.length) return texts;
-  return [...keys.map((key) => Buffer.from(key).toString("hex")), "--key-encoding", "hex"];
+  return [...keys.map((key) => key.toHex()), "--key-encoding", "hex"];
 }
 
 function isTypable(text: string): boolean {

@@ -139,9 +139,7 @@ function leaseUses(commands: Uint8Array, found: LeaseUses | null): LeaseUses | n
     if (cursor.kind === "put") {
       if (cursor.lease === 0 && cursor.ttlMs === 0) continue;
       const { attached } = (uses ??= none());
-      const keys = attached.get(cursor.lease) ?? [];
-      attached.set(cursor.lease, keys);
-      keys.push(cursor.keyView());
+      attached.getOrInsert(cursor.lease, []).push(cursor.keyView());
     } else if (cursor.kind === "once") uses = leaseUses(readOnce(cursor.body()).commands, uses);
     else if (cursor.kind === "txn") {
       const txn = decodeTxn(cursor.body());

@@ -112,7 +112,7 @@ export class BackupRun {
       recordsRevision: this.recordsRevision,
       failures: file === null || missing.length > 0 ? this.earlierFailures + 1 : 0,
       error: reasons.length === 0 ? null : `node ${this.options.context.node.id}: ${reasons.join("; ")}`.slice(0, 4000),
-      reason: [...errors.values()].find((error) => error instanceof ProaError)?.reason,
+      reason: errors.values().find((error) => error instanceof ProaError)?.reason,
     };
   }
 

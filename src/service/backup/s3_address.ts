@@ -26,7 +26,7 @@ export function parseS3Address(address: string): S3Address {
   const [, bucket, path = "", query = ""] = /^s3:\/\/([a-z0-9][\w.-]*)(\/[^?]*)?(\?.*)?$/i.exec(address) ?? [];
   if (bucket === undefined) throw invalid("the bucket name is missing or invalid");
   const parameters = new URLSearchParams(query);
-  if ([...parameters.keys()].some((name) => name !== "endpoint" && name !== "region"))
+  if (parameters.keys().some((name) => name !== "endpoint" && name !== "region"))
     throw invalid("the only parameters are endpoint and region");
   if ([...parameters].some(([name, value]) => parameters.get(name) !== value))
     throw invalid("a parameter is given with several values");

@@ -91,7 +91,7 @@ export class ForwardMonitor {
     if (response === null && this.connections.silentMs(leader) < probeWaitMs) return null;
     const reason = response === null ? "no response in time" : response.failure;
     if (reason === null) return null;
-    const stillLeads = [...this.leaders.values()].some(({ id }) => id === leader);
+    const stillLeads = this.leaders.values().some(({ id }) => id === leader);
     if (stillLeads && clock.now() - this.warnedAt >= warningIntervalMs) {
       this.warnedAt = clock.now();
       logger.log("warn", `cannot forward requests to the leader, node ${leader}`, {

@@ -41,8 +41,7 @@ export class SegmentReferences {
   }
 
   onDurable({ group, truncateFrom, compaction, entries }: Persist): void {
-    const recorded = this.recorded.get(group) ?? { snapshot: "", payloads: [] };
-    this.recorded.set(group, recorded);
+    const recorded = this.recorded.getOrInsert(group, { snapshot: "", payloads: [] });
     if (truncateFrom !== null) recorded.payloads = recorded.payloads.filter(({ index }) => index < truncateFrom);
     for (const entry of entries) {
       const range = payloadRangeOf(entry);

@@ -26,7 +26,7 @@ export function withLostEnd(
   };
   for (let left = happens(random, 0.7) ? drawsMax : 0; left > 0; left--) {
     const files = withNotes((count) => pick(random, [0, 0, random.integer(0, count - 1), count - 1]));
-    if ([...present.log.groups.keys()].some((group) => showsLoss(files, group))) return files;
+    if (present.log.groups.keys().some((group) => showsLoss(files, group))) return files;
   }
   return withNotes((count) => count - 1);
 }

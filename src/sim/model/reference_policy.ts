@@ -46,7 +46,7 @@ export class ReferencePolicy {
       const rejection = next.apply(change);
       if (rejection !== null) return rejection;
     }
-    return next.enabled && ![...next.users.keys()].some((name) => next.isRoot(name)) ? "lastRoot" : next;
+    return next.enabled && !next.users.keys().some((name) => next.isRoot(name)) ? "lastRoot" : next;
   }
 
   isRoot(user: string): boolean {

@@ -45,7 +45,7 @@ export async function outputWithoutFallbacks<Output>(
   const candidates = ignored().filter((part) => !rejected.has(part) && alternativesOf(part).length > 0);
   for (const choices of combinationsOf(candidates)) {
     if (roundsLeft <= 0) break;
-    if (![...choices.keys()].some((part) => isKept(part, output))) await adopt(choices);
+    if (!choices.keys().some((part) => isKept(part, output))) await adopt(choices);
   }
   return output;
 }

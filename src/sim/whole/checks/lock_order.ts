@@ -57,8 +57,7 @@ export class LockOrder {
   checkWaiter(contender: Contender, now: number, limitMs: number): void {
     const token = this.dueToken(contender);
     if (token === undefined) return;
-    const since = this.dueSince.get(token) ?? now;
-    this.dueSince.set(token, since);
+    const since = this.dueSince.getOrInsert(token, now);
     check(now - since <= limitMs, "U6", () => `${contender.name} still waits ${now - since} ms after its turn came`);
   }
 
@@ -70,8 +69,6 @@ export class LockOrder {
   }
 
   private queueIn(store: ReferenceStore): readonly FoundKey[] {
-    const queue = this.queues.get(store.keys) ?? lockQueueIn(store, this.lockName);
-    this.queues.set(store.keys, queue);
-    return queue;
+    return this.queues.getOrInsertComputed(store.keys, () => lockQueueIn(store, this.lockName));
   }
 }
