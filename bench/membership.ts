@@ -78,7 +78,7 @@ async function replace(loaded: Loaded): Promise<void> {
     await learn(loaded, id);
     members.add(id);
   }
-  await measured(loaded, "set 4,5,6", () => proa(cluster, "cluster", "set", "4,5,6", "--timeout", "30s"));
+  await measured(loaded, "set 4,5,6", () => proa(cluster, "cluster", "set-voters", "4,5,6", "--timeout", "30s"));
   for (const id of [1, 2, 3]) members.delete(id);
   await acknowledgements(loaded, 200);
   for (const id of [1, 2, 3]) await cluster.forget(id);

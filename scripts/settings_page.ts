@@ -1,6 +1,6 @@
 /** Makes docs/reference/settings.md from the tables of node settings and cluster settings. */
 import { join } from "node:path";
-import { variableOf } from "../cli/config/resolve.ts";
+import { variableOf } from "../cli/config/variables.ts";
 import { kebabCase } from "../cli/parser/command.ts";
 import { type ClusterSetting, settingRows, settingText } from "../src/lib/cluster_settings.ts";
 import { type NodeSettingName, settingNames, settingOf } from "../src/server/node_settings.ts";
@@ -49,7 +49,8 @@ The guides explain how to choose the [retention](../guides/keys.md#retention), t
 
 ## Node settings
 
-Each setting has a flag of \`proa node start\`, an environment variable, and a key in a TOML file. A flag overrides the variable,
+Each setting has a flag of \`proa node start\`, an environment variable, and a key in a TOML file. A node does not start if another variable
+with the prefix \`PROA_\` is set, unless proa itself or a Kubernetes Service defines that variable. A flag overrides the variable,
 which overrides the file. Relative paths in a file are relative to its directory. The file, the cluster key and the join token may
 also come from pipes, as in \`--config <(render-config)\`.
 

@@ -179,7 +179,7 @@ export class Cluster {
       `--servers=${this.servers}`,
       `--data=${this.path(`n${node}`)}`,
       `--listen=${this.address(node, "peer")}`,
-      `--listen-service=${this.address(node, "service")}`,
+      `--listen-client=${this.address(node, "service")}`,
       `--etcd-port=${this.port(node, "etcd")}`,
       ...(this.options.issuer === null ? [] : tls),
     ];

@@ -6,7 +6,6 @@ import { homePath } from "../../src/host/home_path.ts";
 import { readText } from "../input/text_file.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { settingNames, settingOf, type NodeSettingName } from "../../src/server/node_settings.ts";
-import { keysOf } from "./setting_flags.ts";
 import { validateConfig, textOf, type ConfigIssue } from "./schema.ts";
 import { linesOfKeys } from "./toml_lines.ts";
 import { readOnce, isPipe } from "../../src/lib/pipes.ts";
@@ -54,10 +53,11 @@ export function readConfig(path: string): ConfigResult {
   const base = isPipe(path) ? "." : dirname(path);
   const values = new Map<NodeSettingName, FileValue>();
   for (const name of settingNames) {
-    const { shape } = settingOf(name).type;
-    const key = keysOf(name).find((each) => valueAt(document, each.split(".")) !== undefined);
-    if (key === undefined) continue;
-    const valueText = textOf(valueAt(document, key.split(".")));
+    const { key, type } = settingOf(name);
+    const { shape } = type;
+    const value = valueAt(document, key.split("."));
+    if (value === undefined) continue;
+    const valueText = textOf(value);
     const line = lineOf(lines, key) ?? 0;
     if (shape === "path" && homePath(valueText) !== valueText) inHome.add(name);
     values.set(name, { text: shape === "path" ? resolve(base, homePath(valueText)) : valueText, line });

@@ -1,14 +1,13 @@
 /** Resolves the settings of a node. In order of precedence: flag, variable, configuration file, default. */
-import { snakeCase } from "../../src/lib/snake_case.ts";
-import { formerNameOf } from "../parser/aliases.ts";
 import { kebabCase } from "../parser/command.ts";
-import { certKeyVariable, readVariable } from "../parser/global_options.ts";
+import { readVariable } from "../parser/global_options.ts";
 import type { Environment } from "../context.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { defaultDataDirectory } from "../../src/host/state_paths.ts";
 import { defaultPeerPort, parseServers } from "../../src/api/server_list.ts";
 import type { Owner } from "../../src/storage/mod.ts";
 import type { ConfigFile } from "./config_file.ts";
+import { isServiceLink, unknownVariableError, variableOf } from "./variables.ts";
 import { settingNames, settingOf } from "../../src/server/node_settings.ts";
 import type { NodeSettingName, NodeSettingValues, NodeValues } from "../../src/server/node_settings.ts";
 
@@ -51,9 +50,11 @@ export function givenValues(sources: Sources): Partial<NodeSettingValues> {
 
 /**
  * Resolves the settings. An existing data directory supplies the node's identity, and its log the other members'
- * addresses. Throws USAGE for a missing, invalid or conflicting setting.
+ * addresses. Throws USAGE for a missing, invalid, conflicting or unknown setting.
  */
 export function resolveNode(sources: Sources): NodeValues {
+  const unknown = unknownVariableError(sources.env);
+  if (unknown !== null) throw unknown;
   const resolved = new Map(sourcedSettings(sources));
   const isStatic = resolved.has("id") || resolved.has("servers");
   const defaultData = isStatic ? null : defaultDataDirectory(sources.env);
@@ -131,26 +132,13 @@ export function valuesOf(resolved: ReadonlyMap<NodeSettingName, SourcedValue>): 
   return Object.fromEntries(values) as Partial<NodeSettingValues>; // each value was read by the setting of its name
 }
 
-/** The variable that stands for a setting: `PROA_ELECTION_TIMEOUT`. */
-export function variableOf(name: string): string {
-  if (name === "key") return certKeyVariable;
-  return `PROA_${snakeCase(name).toUpperCase()}`;
-}
-
-/** The variable that sets `name` in `env`, under its current or its former name; null if neither is set. */
-export function variableIn(env: Environment, name: NodeSettingName): string | null {
-  return [name, formerNameOf(name) ?? name].map(variableOf).find((variable) => Boolean(env[variable])) ?? null;
-}
-
 function sourcedSetting(name: NodeSettingName, { typed, env, file }: Sources): SourcedValue | null {
   if (typed[name] !== undefined) return { value: typed[name], source: `--${kebabCase(name)}` };
   if (name === "existing" && typed.resetSettings === true) return { value: true, source: "--reset-settings" };
   const { type, defaultText } = settingOf(name);
-  const variable = variableIn(env, name) ?? variableOf(name);
+  const variable = variableOf(name);
   const envValue = env[variable];
-  // For a Service named proa-etcd, Kubernetes sets PROA_ETCD_PORT=tcp://10.0.0.1:2379 in every pod of the namespace.
-  const isServiceLink = variable.endsWith("_PORT") && /^(?:tcp|udp|sctp):\/\//.test(envValue ?? "");
-  if (envValue !== undefined && envValue !== "" && !isServiceLink) {
+  if (envValue !== undefined && envValue !== "" && !isServiceLink(variable, envValue)) {
     return { value: readVariable(variable, envValue, type.parse), source: variable };
   }
   const fileValue = file?.values.get(name);

@@ -5,7 +5,6 @@ import type { SettingType } from "../../src/server/setting_types.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { nearest } from "../../src/lib/suggestion.ts";
 import { settingNames, settingOf, type NodeSettingName } from "../../src/server/node_settings.ts";
-import { keysOf } from "./setting_flags.ts";
 import { hideSecrets, secretsInRejected } from "../../src/lib/secrets.ts";
 
 /** One validation error. */
@@ -33,17 +32,18 @@ export function jsonSchema(): Record<string, unknown> {
  */
 function fieldsBelow(prefix: string): Record<string, z.ZodType> {
   const fields: Record<string, z.ZodType> = {};
-  for (const [name, key] of settingNames.flatMap((each) => keysOf(each).map((key) => [each, key] as const))) {
+  for (const name of settingNames) {
+    const { key } = settingOf(name);
     if (!key.startsWith(prefix)) continue;
     const [field = "", ...below] = key.slice(prefix.length).split(".");
-    if (below.length === 0) fields[field] = leafSchema(name, key).optional();
+    if (below.length === 0) fields[field] = leafSchema(name).optional();
     else fields[field] ??= z.strictObject(fieldsBelow(`${prefix}${field}.`)).optional();
   }
   return fields;
 }
 
-function leafSchema(name: NodeSettingName, givenKey: string): z.ZodType {
-  const { key, type, sample, description, defaultText } = settingOf(name);
+function leafSchema(name: NodeSettingName): z.ZodType {
+  const { type, sample, description, defaultText } = settingOf(name);
   const validated = typeOf(type).superRefine((value, context) => {
     try {
       type.parse(textOf(value));
@@ -52,7 +52,6 @@ function leafSchema(name: NodeSettingName, givenKey: string): z.ZodType {
       context.addIssue({ code: "custom", message: hideSecrets(error.message, secretsInRejected(textOf(value))) });
     }
   });
-  if (givenKey !== key) return validated.meta({ description: `the former name of ${key}`, deprecated: true });
   return validated.meta({ description, ...(defaultText === undefined ? { examples: [sample] } : { default: sample }) });
 }
 

@@ -1,12 +1,5 @@
-/** The flags and configuration keys of the node settings. */
-import { snakeCase } from "../../src/lib/snake_case.ts";
-import {
-  type NodeSettingName,
-  type NodeSettingValues,
-  nodeSettings,
-  settingOf,
-} from "../../src/server/node_settings.ts";
-import { formerNameOf } from "../parser/aliases.ts";
+/** The flags of the node settings. */
+import { type NodeSettingName, type NodeSettingValues, nodeSettings } from "../../src/server/node_settings.ts";
 import { flag, option, type OptionSpec } from "../parser/command.ts";
 
 /** The flags of all settings, for a command. */
@@ -22,10 +15,3 @@ export const nodeSettingFlags = Object.fromEntries(
 export const resetSettingsFlag = flag(
   "restart like --existing, but drop the settings of the last start that are not given again; security settings stay, unless --insecure is given",
 );
-
-/** The keys of a setting in a configuration file: the current key, then the former key of a renamed setting. */
-export function keysOf(name: NodeSettingName): readonly string[] {
-  const { key } = settingOf(name);
-  const former = formerNameOf(name);
-  return former === null ? [key] : [key, key.replace(/[^.]+$/, snakeCase(former))];
-}

@@ -1,37 +1,9 @@
 /**
- * Hidden aliases: the former names of commands and options, and synonyms with only one meaning. A command line is
- * rewritten to the current names before it is parsed, so help, completion and hints never show an alias.
+ * Hidden aliases: the words of other tools that have only one meaning here. A command line is rewritten to proa's own words
+ * before it is parsed, so help, completion and hints never show an alias.
  */
 import { type Command, kebabCase, type OptionSpec, type OptionSpecs } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
-
-/**
- * Compatibility (0.2.0): the former names of options by their current names. They also apply to variables and to
- * configuration keys.
- */
-const formerOptionNames: Readonly<Record<string, string>> = {
-  dryRun: "plan",
-  learners: "observers",
-  listenClient: "listenService",
-  salt: "token",
-};
-
-/** The former name of the option `name`; null if it was never renamed. */
-export function formerNameOf(name: string): string | null {
-  return formerOptionNames[name] ?? null;
-}
-
-/**
- * Compatibility (0.2.0): former commands. A function receives the first argument, and returns null if the command keeps
- * its name.
- */
-const formerCommands: Readonly<Record<string, string | ((argument: string) => string | null)>> = {
-  snapshot: "backup",
-  "snapshot status": (file) => (file === "" ? "backup status" : "backup info"),
-  "cluster set": (first) =>
-    /^\d/.test(first) || !/^$|=|^(?:history|backup)_/.test(first) ? "cluster set-voters" : null,
-  "demo cut": "demo partition --add",
-};
 
 /** The subcommands of `proa kv` that may be typed without `kv`. */
 export const shortForms: readonly string[] = ["get", "put", "del", "ls", "watch"];
@@ -55,6 +27,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("use-context", "context use"),
   ...mapWords("whoami", "auth status"),
   ...mapWords("heal", "demo heal"),
+  ...mapWords("snapshot", "backup"),
   ...mapWords("restore", "backup restore"),
   ...mapWords("benchmark", "bench"),
   ...mapWords("dashboard", "ui"),
@@ -116,24 +89,19 @@ export function oneWordSynonyms(): ReadonlyMap<string, string> {
   return new Map(Object.entries(synonyms()).filter(([name]) => !name.includes(" ")));
 }
 
-/** `argv` with the current names of its command and options. A line without aliases is returned unchanged. */
+/** `argv` with proa's own name of its command. A line without an alias is returned unchanged. */
 export function resolveAliases(argv: readonly string[], table: readonly Command[]): readonly string[] {
-  const { operands, options, command } = scan(argv, table);
+  const { operands, command } = scan(argv, table);
   if (command?.hasOwnParser === true) return argv;
   const alias = aliasOf(
     operands.map((at) => argv[at] ?? ""),
     table,
   );
-  if (alias !== null) {
-    // Options of a group, as in `demo --dir DIR cut`, stay between the two words.
-    const parts = alias.wordCount === 1 ? [alias.words] : [alias.words.slice(0, 1), alias.words.slice(1)];
-    const line = argv.flatMap((text, at) => parts[operands.indexOf(at)] ?? text);
-    return resolveAliases(line, table); // `snapshot list` takes two steps
-  }
-  return argv.map((text, at) => {
-    const name = options.get(at);
-    return name === undefined ? text : text.replace(/^--[^=]+/, `--${kebabCase(name)}`);
-  });
+  if (alias === null) return argv;
+  // Options of a group, as in `demo --dir DIR stop`, stay between the two words.
+  const parts = alias.wordCount === 1 ? [alias.words] : [alias.words.slice(0, 1), alias.words.slice(1)];
+  const line = argv.flatMap((text, at) => parts[operands.indexOf(at)] ?? text);
+  return resolveAliases(line, table); // `snapshot list` takes two steps
 }
 
 /** The operands of `argv`, of which the first ones name its command. */
@@ -141,37 +109,32 @@ export function operandsIn(argv: readonly string[], table: readonly Command[]): 
   return scan(argv, table).operands.map((at) => argv[at] ?? "");
 }
 
-/** The positions of the operands, the current names of the long options by position, and the command. */
+/** The positions of the operands, and the command. */
 function scan(argv: readonly string[], table: readonly Command[]) {
   const operands: number[] = [];
-  const options = new Map<number, string>();
   let command: Command | undefined;
   let takesOptions = true;
   for (let at = 0; at < argv.length; at++) {
     const text = argv[at] ?? "";
     if (takesOptions && text === "--") takesOptions = false;
     else if (takesOptions && /^-./.test(text)) {
-      const [name, spec] = optionOf(text, { ...globalOptions, ...command?.options }) ?? [];
-      if (name === undefined || spec === undefined) continue;
-      if (text.startsWith("--")) options.set(at, name);
-      if (spec.placeholder !== null && !spec.valueOptional && !text.includes("=")) at++;
+      const spec = optionOf(text, { ...globalOptions, ...command?.options });
+      if (spec !== undefined && spec.placeholder !== null && !spec.valueOptional && !text.includes("=")) at++;
     } else if (operands.push(at) <= 2) {
       const typed = operands.map((position) => argv[position]).join(" ");
       command = table.find(({ path }) => path.join(" ") === typed) ?? command;
     }
   }
-  return { operands, options, command };
+  return { operands, command };
 }
 
 /** Of several letters, as in `-qe`, the last one can take the next word as its value. */
-function optionOf(text: string, known: OptionSpecs): [string, OptionSpec] | undefined {
+function optionOf(text: string, known: OptionSpecs): OptionSpec | undefined {
   const long = /^--([^=]+)/.exec(text)?.[1];
-  const entries = Object.entries(known);
-  if (long !== undefined)
-    return entries.find(([name]) => [name, formerNameOf(name) ?? name].some((each) => kebabCase(each) === long));
+  if (long !== undefined) return Object.entries(known).find(([name]) => kebabCase(name) === long)?.[1];
   const letters = text.slice(1).split("");
-  const specs = letters.map((letter) => entries.find(([, { short }]) => short === letter));
-  return specs.slice(0, -1).every((entry) => entry?.[1].placeholder === null) ? specs.at(-1) : undefined;
+  const specs = letters.map((letter) => Object.values(known).find(({ short }) => short === letter));
+  return specs.slice(0, -1).every((spec) => spec?.placeholder === null) ? specs.at(-1) : undefined;
 }
 
 /** The replacement for the first `wordCount` operands. A synonym never hides a command. */
@@ -183,9 +146,8 @@ function aliasOf(
     const typed = operands.slice(0, wordCount);
     if (typed.length < wordCount || typed.some((word) => word.includes(" "))) continue;
     const name = typed.join(" ");
-    const former = Object.hasOwn(formerCommands, name) ? formerCommands[name] : undefined;
-    const renamed = typeof former === "function" ? former(operands[wordCount] ?? "") : former;
-    if (typeof renamed === "string") return { wordCount, words: renamed.split(" ") };
+    // etcdctl's `snapshot status FILE` describes a file. Without a file, the words ask for the status of the schedule.
+    if (name === "snapshot status" && operands.length > 2) return { wordCount, words: ["backup", "info"] };
     if (table.some(({ path }) => typed.every((word, at) => path[at] === word))) return null;
     if (takesArguments(typed[0] ?? "", table)) return null;
     const known = synonyms();

@@ -80,7 +80,7 @@ export function environmentSections(): readonly Section[] {
         ["PROA_CONFIG", "the configuration file"],
         [
           "PROA_DATA",
-          "the data directory; every other setting has such a variable too, as PROA_LOG_LEVEL for --log-level",
+          "the data directory; every other setting has such a variable too, as PROA_LOG_LEVEL for --log-level; a node rejects an unknown one",
         ],
         ["PROA_DEMO_PORT", "the first peer port of the demo, instead of 4001"],
       ],

@@ -1,5 +1,4 @@
 /** Groups the words of a command line into operands and options, for the checks that commander lacks. */
-import { formerNameOf } from "./aliases.ts";
 import { kebabCase, type OptionSpecs } from "./command.ts";
 import { markBarePrefix } from "./key_prefix.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -62,8 +61,7 @@ function readOption(word: string, options: OptionSpecs): TokenStart {
   if (word === "--help") return { kind: "option", name: word, wordCount: 1 };
   if (word.startsWith("--")) {
     const [name = ""] = word.split("=", 1);
-    const isNamed = (each: string): boolean => `--${kebabCase(each)}` === name;
-    const spec = Object.entries(options).find(([each]) => isNamed(each) || isNamed(formerNameOf(each) ?? each))?.[1];
+    const spec = Object.entries(options).find(([each]) => `--${kebabCase(each)}` === name)?.[1];
     if (spec === undefined) return { kind: "unknown", name, wordCount: 1 };
     const needsWord = name === word && !spec.valueOptional;
     if (spec.placeholder !== null) return { kind: "option", name, wordCount: needsWord ? 2 : 1 };

@@ -126,7 +126,7 @@ export const nodeSettings = {
     replacedBy: newAddress,
     type: listenAddress,
     sample: "0.0.0.0:5001",
-    recordKey: "listen_service",
+    recordKey: "listen_service", // Format (0.2.0): the name of this setting in security.json
     option: "listenService",
     description: "the bind address for clients: 0.0.0.0, 127.0.0.1:5001, [::]:5001",
   },

@@ -32,9 +32,7 @@ function problemOf(words: readonly string[], isOffered: boolean): string | null 
   const command = commands.findLast(({ path }) => path.every((word, at) => line[at] === word));
   const end = line.findIndex((word, at) => at >= (command?.path.length ?? 1) && prose.test(word));
   const typed = end === -1 ? line : line.slice(0, end);
-  // In "proa cluster set shows the names", the third word is not a list of voters.
-  const [first = "", second = "", third = ""] = words;
-  if (second === "set" && (prose.test(third) || third.includes("VALUE"))) return null;
+  const [first = "", second = ""] = words;
   if (/VALUE|\$/.test(first + second)) return null; // the command is computed
   if (names.join() !== words.join()) return `an alias of proa ${names.join(" ")}`;
   if (!commands.some(({ path }) => path[0] === line[0]) || (command === undefined && typed.length === 1)) return null;
@@ -64,7 +62,6 @@ test("the check finds aliases, unknown words and incomplete commands", () => {
   expect(problemsIn('const hint = ["renew it: ", proa`lease grant`, proa`cluster memberlist`];').length).toBe(2);
   for (const hint of [
     "run proa snapshot save ${file}",
-    "proa cluster set 1,2",
     "try proa cluster remove ${id} --plan, then stop it",
     "see proa cluster memberlist",
     "proa node stop --now",

@@ -51,7 +51,7 @@ test("--dry-run shows voters and quorum before and after, and sends only the pla
   const sent: unknown[] = [];
   const node = clusterNode(sent, () => changed(false, { voters: [1, 2], learners: [] }));
   await withStub(node, async (run) => {
-    for (const line of ["remove 3", "promote 4", "set 1,2", "add 5 h:4005"]) {
+    for (const line of ["remove 3", "promote 4", "set-voters 1,2", "add 5 h:4005"]) {
       const { status, stdout } = await run(`cluster ${line} --dry-run`);
       expect([line, status, stdout]).toEqual([line, 0, "would change   voters 1,2,3 → 1,2   quorum 2/3 → 2/2\n"]);
     }
@@ -161,7 +161,7 @@ test("wait members returns once the voters match and no change is in progress, o
   });
 });
 
-test("the voters and observers of a new cluster must match the server list", () =>
+test("the voters and learners of a new cluster must match the server list", () =>
   inTempDirectory(async (directory) => {
     const data = join(directory, "n1");
     const list = "1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003";
@@ -192,8 +192,9 @@ test("invalid arguments are rejected before any request but that for the cluster
       [["add", "4", "h:4004", "h:5004", "more"], "more"],
       [["promote", "1,2"], "expected an integer from 1"],
       [["remove", "1", "--learner"], "--learner"],
-      [["set", "1,1"], "expected each node id once"],
-      [["set", "1,,2"], "expected an integer from 1"],
+      [["set-voters", "1,1"], "expected each node id once"],
+      [["set-voters", "1,,2"], "expected an integer from 1"],
+      [["set", "1,2"], "proa cluster set-voters"],
       [["set", "--dry-run"], "unknown option"],
     ];
     const ends = await Promise.all(wrong.map(([args]) => proa(["cluster", ...args, "-e", endpoint])));

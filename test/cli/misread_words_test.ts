@@ -35,7 +35,7 @@ test("no option of any command takes an option as its value", () => {
 test("a missing value does not swallow the option that guards a write", () =>
   withCommands(async ({ proa, client }) => {
     const { revision } = await client.put("a/1", "first");
-    for (const line of ["del --start --dry-run", "del --prefix a/ -qm --dry-run", "kv rm --prefix a/ -m --plan"])
+    for (const line of ["del --start --dry-run", "del --prefix a/ -qm --dry-run", "kv rm --prefix a/ -m --dry-run"])
       expect(await proa(`proa ${line}`), line).toMatch(/as --(start|message)=VALUE\nexit 2$/);
     expect(await proa("proa put a/1 second -m --if-absent")).toEndWith("exit 2");
     expect(await client.revision()).toBe(revision);

@@ -44,7 +44,7 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
     ];
     const before = await state();
     for (const [line, question] of [
-      ["cluster set 3", "permanently, leaving the voters 3? [y/N]"],
+      ["cluster set-voters 3", "permanently, leaving the voters 3? [y/N]"],
       ["cluster remove 2", "Remove node 2 (127.0.0.1:"],
       ["cluster compact", "Discard the history of the space default"],
       ["cluster set history_bytes=1MiB", "Lower history_bytes from 256MiB to 1MiB"],
@@ -96,7 +96,7 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
       [true, "$P del --prefix '' --allow-empty-prefix"],
       [false, "$P del --prefix '' --allow-empty-prefix; exit"],
       [false, "! $P space rm team && $P space rm team --yes"],
-      [true, "$P cluster set 3"],
+      [true, "$P cluster set-voters 3"],
     ] as const) {
       await hold("other", 8);
       expect([line, typed, await asks(line, typed)]).toEqual([line, typed, isAsked]);
@@ -124,7 +124,7 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
     expect((await converse("auth disable --user root:pw", ["Disable authentication", "y"])).status).toBe(0);
 
     // The removed nodes keep running, but doctor does not count them, and a start does not wait for them.
-    expect((await converse("cluster set 3", ["[y/N]", "y"])).status).toBe(0);
+    expect((await converse("cluster set-voters 3", ["[y/N]", "y"])).status).toBe(0);
     expect((await demo.proa("doctor")).stderr).not.toContain("3 of 1");
     expect((await demo.proa("demo up")).status).toBe(0);
   }),

@@ -119,7 +119,7 @@ test(
       ["--listen 127.0.0.1", ["settings 1"]],
     ]) {
       await a.kill();
-      await a.embed(`${staticFlags(a)} --insecure --listen-service 0.0.0.0 ${flags}`);
+      await a.embed(`${staticFlags(a)} --insecure --listen-client 0.0.0.0 ${flags}`);
       await a.connect().get("k");
       expect(found(await a.run(doctor))).toEqual({ list: [...exposed, "quorum ", "backups "], status: 7 });
     }

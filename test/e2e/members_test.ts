@@ -6,7 +6,7 @@ import { staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
 test(
   "a cluster promotes an observer, adds a node and removes its founders, which cannot return",
   withEmbeddedHosts(async (a, b, c) => {
-    await Promise.all([a, b].map((host) => host.embed(`${staticFlags(host, [a, b])} --observers 2`)));
+    await Promise.all([a, b].map((host) => host.embed(`${staticFlags(host, [a, b])} --learners 2`)));
     a.options.env["PROA_ENDPOINTS"] = `${a.service},${b.service},${c.service}`;
     await a.connect().put("k", "v");
     expect((await b.connect().get("k")).text).toBe("v");
@@ -43,7 +43,7 @@ test(
 test(
   "a node that was down while the current leader was added finds that leader",
   withEmbeddedHosts(async (a, b, c) => {
-    await Promise.all([a, b].map((host) => host.embed(`${staticFlags(host, [a, b])} --observers 2`)));
+    await Promise.all([a, b].map((host) => host.embed(`${staticFlags(host, [a, b])} --learners 2`)));
     await b.connect().get("k");
     await b.kill();
     await a.admin.addLearner({ id: 3, replicate: c.peer, service: c.service });

@@ -69,7 +69,7 @@ test(
         new RegExp(`^${exit} .*${message}`, "s"),
       );
     await b.fails(`proa node start --join ${a.service} --id 2 --data n`, 8, "replace --id with --token");
-    const impostor = `--advertise ${a.peer},${b.service} --listen ${b.peer} --listen-service ${b.service}`;
+    const impostor = `--advertise ${a.peer},${b.service} --listen ${b.peer} --listen-client ${b.service}`;
     await b.start(
       `proa node start --join ${a.service} --token ${token} ${impostor}`,
       "node 1 is running at that address",

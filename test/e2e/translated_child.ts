@@ -37,7 +37,7 @@ for (const id of ids)
       hostOf(id),
     );
 
-const flags = ["--insecure", "--transport", kind, "--listen", "0.0.0.0", "--listen-service", "0.0.0.0"];
+const flags = ["--insecure", "--transport", kind, "--listen", "0.0.0.0", "--listen-client", "0.0.0.0"];
 const programs = Object.fromEntries(ids.map((id) => [id, programIn(id)]));
 const cluster = await ProcessCluster.start(3, flags, { ...place, hostOf: reachedAt, programs });
 try {

@@ -80,7 +80,7 @@ class Operator {
     const lost = await this.evacuated();
     await cluster.wipe(lost);
     await this.addLearner();
-    const { attempts } = await this.change(`cluster set ${cluster.machines.map(({ id }) => id).join()}`);
+    const { attempts } = await this.change(`cluster set-voters ${cluster.machines.map(({ id }) => id).join()}`);
     if (attempts > 1) await this.change(`cluster remove ${lost.id}`);
   }
 

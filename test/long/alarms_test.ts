@@ -95,7 +95,7 @@ test("a rolled-back disk is detected and repaired, and a cloned disk is detected
 
     await restartAfterCopy();
     const [peer, service] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-    const clone = await cluster.embed(3, `${cluster.data(3)}.copy`, ["--listen", peer, "--listen-service", service]);
+    const clone = await cluster.embed(3, `${cluster.data(3)}.copy`, ["--listen", peer, "--listen-client", service]);
     await cluster.alarmsAre(1, ["CLONE 3"]).finally(() => clone.running.disposeAsync());
     expect(existsSync(join(cluster.data(3), "quarantine.json"))).toBe(false);
   }));

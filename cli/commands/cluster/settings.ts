@@ -82,6 +82,8 @@ function parseAssignment(text: string): readonly [string, number | string] {
   const [, name = "", typed] = /^([^=]*)(?:=(.*))?$/s.exec(text) ?? [];
   const invalid = (reason: string, hint: Hint = "the settings are described in: proa cluster set --help"): ProaError =>
     new ProaError("USAGE", `Cannot set ${JSON.stringify(text)}: ${reason}`, { hint });
+  if (typed === undefined && /^\d/.test(name))
+    throw invalid("expected NAME=VALUE", "to change the voters, see: proa cluster set-voters --help");
   if (typed === undefined) throw invalid("expected NAME=VALUE, such as history_bytes=64MiB");
   const row = settingRows.get(name);
   const unknown = `there is no setting ${JSON.stringify(withoutCredentials(text).split("=")[0])}`;

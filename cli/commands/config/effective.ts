@@ -4,6 +4,7 @@ import type { NodeSettingName } from "../../../src/server/node_settings.ts";
 import { combineStarts, lastStartOf } from "../../config/remembered.ts";
 import { conflictOf, type SourcedValue, sourcedSettings, type Sources, valuesOf } from "../../config/resolve.ts";
 import { needsSmallMemory, startDirectoryOf, withRecordedSecurity } from "../../config/start_settings.ts";
+import { unknownVariableError } from "../../config/variables.ts";
 import { warn } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { parseAddress } from "../../../src/server/addresses.ts";
@@ -26,7 +27,7 @@ export async function effectiveSettings(given: Sources): Promise<Settings> {
   const values = valuesOf(settings);
   if (values.memory !== "small" && needsSmallMemory(values))
     settings.set("memory", { value: "small", source: "a memory limit below 1GiB" });
-  const conflict = conflictOf(values);
+  const conflict = unknownVariableError(given.env) ?? conflictOf(values);
   if (conflict !== null) warn(`a start would fail: ${conflict.message}`);
   return settings;
 }

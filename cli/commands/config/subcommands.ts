@@ -1,8 +1,8 @@
 /** The subcommands of `proa config`. */
 import { configFileOf, readConfig, type ConfigFile, type LocatedConfigIssue } from "../../config/config_file.ts";
 import { settingNames, settingOf, type NodeSettingName } from "../../../src/server/node_settings.ts";
-import { keysOf } from "../../config/setting_flags.ts";
-import { conflictOf, etcdConflictOf, sourcedSettings, valuesOf, variableOf } from "../../config/resolve.ts";
+import { conflictOf, etcdConflictOf, sourcedSettings, valuesOf } from "../../config/resolve.ts";
+import { variableOf } from "../../config/variables.ts";
 import type { TomlValue } from "../../../src/server/setting_types.ts";
 import { jsonSchema } from "../../config/schema.ts";
 import { kebabCase } from "../../parser/command.ts";
@@ -33,11 +33,9 @@ export async function printConfig(options: RequestOf<"config print">, { env, out
   const rows = settingNames.flatMap((name) => {
     const { key, type } = settingOf(name);
     const found = resolved.get(name);
-    return found === undefined ? [] : [{ name, key, value: type.toml(found.value), source: found.source }];
+    return found === undefined ? [] : [{ key, value: type.toml(found.value), source: found.source }];
   });
-  const json = Object.fromEntries(
-    rows.flatMap(({ name, value, source }) => keysOf(name).map((key) => [key, { value, source }])),
-  );
+  const json = Object.fromEntries(rows.map(({ key, value, source }) => [key, { value, source }]));
   output.result(json, () =>
     tomlText(
       rows.map(({ key, value, source }) => ({ key, text: `${assignment(key, value)} # ${source}\n` })),

@@ -5,7 +5,7 @@ import { isLoopbackName } from "../../../src/lib/hosts.ts";
 import { formatHostPort, formatServers } from "../../../src/api/server_list.ts";
 import { hasIdentity, rejectEtcdData } from "../../../src/storage/mod.ts";
 import type { NodeSettingValues } from "../../../src/server/node_settings.ts";
-import { sourcedSettings, variableIn } from "../../config/resolve.ts";
+import { sourcedSettings } from "../../config/resolve.ts";
 import type { Context, Environment } from "../../context.ts";
 import { out } from "../../output/output.ts";
 import { productVersion } from "../../version.ts";
@@ -152,7 +152,7 @@ function networkOf(
     etcdClientUrls: (clientUrls.length > 0 ? clientUrls : [defaultClientUrl]).map(({ text }) => text),
     etcdPeerUrls: flags.list("initial-advertise-peer-urls", peerUrl).map(({ text }) => text),
     listen: { host: peer.host, port: peer.port },
-    listenClient: variableIn(env, "listenClient") !== null ? undefined : { host: peer.host, port: null },
+    listenClient: env["PROA_LISTEN_CLIENT"] ? undefined : { host: peer.host, port: null },
     transport: "tcp",
     cert: peerTls?.cert ?? undefined,
     key: peerTls?.key ?? undefined,
@@ -183,7 +183,7 @@ async function processOf(
   return {
     member: {
       peerAddresses,
-      wantsServicePort: variableIn(env, "listenClient") !== null || Boolean(env["PROA_SERVERS"]),
+      wantsServicePort: Boolean(env["PROA_LISTEN_CLIENT"] || env["PROA_SERVERS"]),
       contacts: initial === null ? { peers: [], services: [] } : endpointsOf(initial),
       listeners,
       clientTls,

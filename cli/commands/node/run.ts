@@ -20,7 +20,7 @@ import { restartCommand } from "../../../src/host/node_process.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
 import { isService } from "../../../src/host/service_unit.ts";
 import { MissingCertificateError } from "../../../src/server/recorded_security.ts";
-import { variableIn } from "../../config/resolve.ts";
+import { variableOf } from "../../config/variables.ts";
 import { quoteWord, unsetCommand } from "../../../src/lib/shell_quote.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
 import { windows } from "../../../src/lib/windows.ts";
@@ -176,7 +176,7 @@ function withClientVariables(error: unknown, flags: object, env: Environment): u
   if (!(error instanceof MissingCertificateError || (error instanceof ProaError && error.code === "TLS_FAILED")))
     return error;
   const names = (["ca", "cert", "key"] as const).filter((name) => Reflect.get(flags, name) === undefined);
-  const variables = names.flatMap((name) => variableIn(env, name) ?? []);
+  const variables = names.map(variableOf).filter((variable) => Boolean(env[variable]));
   if (variables.length === 0) return error;
   const unset = `the node reads ${variables.join(" and ")} too; to drop a client's setting: ${variables.map(unsetCommand).join("; ")}`;
   return error.with({ hint: [unset, ...(error.hintParts.length > 0 ? [". Otherwise, ", ...error.hintParts] : [])] });

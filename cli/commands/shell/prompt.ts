@@ -53,7 +53,7 @@ const lateSignalMs = 300;
 /** The subcommands of `proa demo` that may be typed without `demo`. */
 const shorthands = [
   ...["status", "env", "logs", "kill", "restart"],
-  ...["pause", "resume", "partition", "cut", "delay", "drop", "heal"],
+  ...["pause", "resume", "partition", "delay", "drop", "heal"],
 ];
 
 /** Reads lines until the user leaves. An interrupted or crashed command does not end the prompt. */

@@ -38,21 +38,7 @@ export function spellingsOf(name: string, { short, placeholder }: OptionSpec, va
 /** Lines that begin with `start`, and continue with some of `option` and a job. */
 export function jobLines(command: Command, start: Words, option: fc.Arbitrary<Words>): fc.Arbitrary<JobLine> {
   const declared = [...optionsOf(command)].flatMap(([name, spec]) => spellingsOf(name, spec, "4"));
-  const unusual = [
-    "--",
-    "-",
-    "-5",
-    "-.5",
-    "-h",
-    "--help",
-    "-qv",
-    "-x",
-    "--other",
-    "--plan",
-    "--quiet=1",
-    "---",
-    "help",
-  ];
+  const unusual = ["--", "-", "-5", "-.5", "-h", "--help", "-qv", "-x", "--other", "--quiet=1", "---", "help"];
   const words = fc.oneof(
     byteWord.map((word) => [word]),
     lookAlikes,

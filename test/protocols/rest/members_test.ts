@@ -106,7 +106,7 @@ test("a plan reports the resulting membership without changing it", () =>
     expect(await shown(leader)).toEqual(before);
   }));
 
-test("an invalid membership change is rejected with a reason and a hint, with or without --plan", () =>
+test("an invalid membership change is rejected with a reason and a hint, also in a dry run", () =>
   inVirtualTime(async ({ leader, follower: gone, other: stays }) => {
     await done(leader, { remove: gone.id });
     const cannot = "Cannot change the members: ";

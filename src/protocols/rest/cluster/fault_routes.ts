@@ -32,7 +32,7 @@ export interface DemoControl {
   run(args: readonly string[]): Promise<DemoResult>;
 }
 
-const subcommands = ["kill", "restart", "pause", "resume", "cut", "partition", "delay", "drop", "heal"];
+const subcommands = ["kill", "restart", "pause", "resume", "partition", "delay", "drop", "heal"];
 
 /** Allows nodes, links, groups, durations and percentages, and only the flags that describe a link fault. */
 const argumentPattern = /^(?:[\da-z][\da-z,/.%-]*|--add|--one-way|--jitter)$/;
