@@ -42,14 +42,14 @@ const newerMax = 50;
 const electionTimeout = "3s";
 const grownBytesMax = 64 * 1024 * 1024;
 const counterNames = [
-  "datagramsReceived",
-  "framesForeign",
-  "framesCorrupt",
-  "datagramsStale",
-  "greetingsReceived",
-  "datagramsRepeated",
-  "framesUnfinished",
-  "connectionsOpened",
+  "datagrams_received",
+  "frames_foreign",
+  "frames_corrupt",
+  "datagrams_stale",
+  "greetings_received",
+  "datagrams_repeated",
+  "frames_unfinished",
+  "connections_opened",
 ] as const;
 
 type Counters = Readonly<Record<(typeof counterNames)[number], number>>;
@@ -209,7 +209,7 @@ async function attack(withKey: boolean): Promise<void> {
     if (!cluster.isRunning(id)) problems.push(`node ${id} ended`);
     for (const name of part.same)
       if (from[name] !== to[name]) problems.push(`node ${id}, ${part.name}: another ${name}`);
-    if (part.isAtNodes && to.transport.connectionsOpened > from.transport.connectionsOpened)
+    if (part.isAtNodes && to.transport.connections_opened > from.transport.connections_opened)
       problems.push(`node ${id}, ${part.name}: new sessions`);
     const grown = to.rssBytes - from.rssBytes;
     if (part.isMemoryJudged && grown > grownBytesMax) problems.push(`node ${id} grew by ${grown} bytes`);
@@ -242,8 +242,8 @@ function viewIn(views: Views, id: number): View {
 }
 
 function refusedOf(counters: Counters): number {
-  const { framesForeign, framesCorrupt, datagramsStale, greetingsReceived, datagramsRepeated } = counters;
-  return framesForeign + framesCorrupt + datagramsStale + greetingsReceived + datagramsRepeated;
+  const { frames_foreign, frames_corrupt, datagrams_stale, greetings_received, datagrams_repeated } = counters;
+  return frames_foreign + frames_corrupt + datagrams_stale + greetings_received + datagrams_repeated;
 }
 
 /** How many writes a second there are while nothing is done to the cluster. */

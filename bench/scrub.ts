@@ -103,7 +103,7 @@ function record(name: string, latencies: readonly number[]): void {
 
 /** Counts all bytes that the node receives from its peers during the scrub, including heartbeats. */
 async function measureRepair(): Promise<void> {
-  const received = async (): Promise<number> => (await cluster.statusOf(2)).transport.bytesReceived;
+  const received = async (): Promise<number> => (await cluster.statusOf(2)).transport.bytes_received;
   const descriptor = openSync(join(cluster.data(2), "segments", "0-3.segment"), "r+");
   writeSync(descriptor, "corrupt", 1_000_000);
   closeSync(descriptor);

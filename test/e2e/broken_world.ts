@@ -124,7 +124,7 @@ export class BrokenWorld {
 
   /** What came and was not taken, on all nodes. */
   private async refused(): Promise<number> {
-    const names = ["framesCorrupt", "framesForeign", "datagramsStale", "datagramsRepeated"] as const;
+    const names = ["frames_corrupt", "frames_foreign", "datagrams_stale", "datagrams_repeated"] as const;
     return (await Promise.all(names.map((name) => this.counted(name)))).reduce((sum, count) => sum + count, 0);
   }
 

@@ -95,23 +95,23 @@ async function handOver(world: BrokenWorld): Promise<void> {
 }
 
 async function lossy(world: BrokenWorld, share: number): Promise<void> {
-  const before = await world.counted("datagramsLost");
+  const before = await world.counted("datagrams_lost");
   const heal = world.network.lose(share);
   await world.serves(10);
   const crawls = world.kind === "tcp" && share > 0.1; // few packets of a large value find all of those before them arrived
   if (!crawls) await world.serves(3, 100_000);
   if (world.kind === "udp")
-    await until("losses are noticed", async () => (await world.counted("datagramsLost")) > before);
+    await until("losses are noticed", async () => (await world.counted("datagrams_lost")) > before);
   heal();
 }
 
 /** For a few seconds what bench/lossy_network.ts does for minutes. */
 async function lossyAndRepeating(world: BrokenWorld): Promise<void> {
-  const before = await world.counted("datagramsRepeated");
+  const before = await world.counted("datagrams_repeated");
   const heal = all([world.network.repeat(0.2), world.network.lose(0.2)]);
   const { problems } = await checkedLoad(world.cluster, 5, heal);
   assert(problems.length === 0, problems.join("; "));
-  const repeated = (await world.counted("datagramsRepeated")) - before;
+  const repeated = (await world.counted("datagrams_repeated")) - before;
   assert(world.kind === "tcp" || repeated > 0, "no datagram was repeated");
 }
 

@@ -16,8 +16,8 @@ for (const transport of ["tcp", "udp"])
       await b.logs(`node 1 belongs to another cluster its_servers=${short} our_servers=${long} change=`);
       expect(a.log).toContain("give all nodes the same --servers");
       for (const host of [a, b]) {
-        await until("a frame is counted", async () => (await host.admin.status()).transport.framesForeign > 0);
-        expect(await host.admin.status()).toMatchObject({ term: 0, leader: null, transport: { messagesReceived: 0 } });
+        await until("a frame is counted", async () => (await host.admin.status()).transport.frames_foreign > 0);
+        expect(await host.admin.status()).toMatchObject({ term: 0, leader: null, transport: { messages_received: 0 } });
       }
     }),
   );
@@ -36,8 +36,8 @@ test(
       await new Promise((resolve) => socket.on("close", resolve));
     }
     await until("the bytes are counted", async () => {
-      const { framesCorrupt, framesForeign } = (await a.admin.status()).transport;
-      return framesCorrupt + framesForeign > 0;
+      const { frames_corrupt, frames_foreign } = (await a.admin.status()).transport;
+      return frames_corrupt + frames_foreign > 0;
     });
     expect(await a.admin.status()).toMatchObject({ term, revision, leader: 1 });
     expect((await a.connect().get("a")).text).toBe("1");

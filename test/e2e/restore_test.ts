@@ -33,7 +33,7 @@ test("a backup under load restores every acknowledged write and its history, in 
       await cluster.restart(id);
     };
     await replace(3);
-    await until("a frame is rejected", async () => (await cluster.statusOf(1)).transport.framesForeign > 0);
+    await until("a frame is rejected", async () => (await cluster.statusOf(1)).transport.frames_foreign > 0);
     await cluster.client("default", [1, 2]).put("counter", "old");
     expect(await cluster.statusOf(3)).toMatchObject({ leader: null, applied_index: old.index });
 

@@ -8,13 +8,13 @@ import type { Platform } from "../../runtime/platform.ts";
 import { snakeCase } from "../../lib/snake_case.ts";
 import { lineageField, recoveredFromField } from "./lineage.ts";
 
-/**
- * Transport counters appear under two names, such as `messages_sent`. Compatibility (0.3.0): programs also read
- * `messagesSent`.
- */
-export function statusJson<S extends ReplicaStatus>(status: S): S & Pick<Json<"status">, "transport"> {
-  const snakeCaseEntries = Object.entries(status.transport).map(([name, value]) => [snakeCase(name), value] as const);
-  return { ...status, transport: { ...status.transport, ...Object.fromEntries(snakeCaseEntries) } };
+type StatusJson<S> = Omit<S, "transport"> & Pick<Json<"status">, "transport">;
+
+/** Renames the transport counters, such as `messagesSent` to `messages_sent`. */
+export function statusJson<S extends ReplicaStatus>(status: S): StatusJson<S> {
+  const { kind, key, ...counters } = status.transport;
+  const entries = Object.entries(counters).map(([name, value]) => [snakeCase(name), value] as const);
+  return { ...status, transport: { kind, key, ...Object.fromEntries(entries) } };
 }
 
 type StatusSources = ServedGroup & { readonly router: Router; readonly access: Access; readonly platform: Platform };

@@ -165,7 +165,7 @@ test("a transfer request with an invalid body is rejected", () =>
     expect(response.status).toBe(400);
   }));
 
-test("every camelCase status field is also available in snake_case", () =>
+test("every field of the status is in snake_case", () =>
   withSingleNode(async ({ url }) => {
     const status: unknown = await (await fetch(`${url}/api/status`)).json();
     const names: string[] = [];
@@ -173,8 +173,6 @@ test("every camelCase status field is also available in snake_case", () =>
       names.push(name);
       return value;
     });
-    const old = names.filter((name) => /[A-Z]/.test(name));
-    expect(old).toContain("messagesSent");
-    const snake = old.map((name) => name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`));
-    expect(snake.filter((name) => !names.includes(name))).toEqual([]);
+    expect(names).toContain("messages_sent");
+    expect(names.filter((name) => /[A-Z]/.test(name))).toEqual([]);
   }));
