@@ -9,7 +9,7 @@ import type { Hint } from "../lib/errors.ts";
  */
 export type Severity = "critical" | "warning" | "advice";
 
-/** The field names are those of the JSON of `proa doctor`, and are a contract. */
+/** The field names are those of the JSON of `proa doctor`, and are a contract. The JSON calls `check` `name`. */
 export interface Finding {
   readonly severity: Severity;
   /** The stable name of the check. */
@@ -31,19 +31,14 @@ export interface Finding {
 /** A suggested command, and where it must run. */
 export type Fix = Pick<Finding, "command" | "runsOn">;
 
-interface FindingJson extends Omit<Finding, "runsElsewhere" | "runsOn"> {
+interface FindingJson extends Omit<Finding, "check" | "runsElsewhere" | "runsOn"> {
   readonly command: string;
   readonly name: string;
 }
 
-/** Compatibility (0.3.0): `check` calls free disk space `space`, although `spaces` is the check of key spaces. */
-export function findingJson({ runsElsewhere: _, runsOn: __, ...finding }: Finding, commandText: string): FindingJson {
-  return {
-    ...finding,
-    command: commandText,
-    check: finding.check === "disk_space" ? "space" : finding.check,
-    name: finding.check,
-  };
+/** A finding as `proa doctor --json` prints it. */
+export function findingJson({ severity, check, nodes, here, message }: Finding, command: string): FindingJson {
+  return { severity, name: check, nodes, here, message, command };
 }
 
 /** Whether the finding makes `proa doctor` exit with 7. */

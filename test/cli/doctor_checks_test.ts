@@ -6,7 +6,6 @@ import { followerFindings } from "../../src/doctor/checks/followers.ts";
 import { quorumFindings } from "../../src/doctor/checks/quorum.ts";
 import { resourceFindings } from "../../src/doctor/checks/resources.ts";
 import type { Examination } from "../../src/doctor/examination.ts";
-import { findingJson } from "../../src/doctor/finding.ts";
 import { hintText } from "../../src/lib/errors.ts";
 
 function clockMessages(...clocks: readonly (readonly [aheadMs: number, errorMs: number])[]): readonly string[] {
@@ -161,12 +160,4 @@ test("a disk needs room for one more copy of the values in segments", () => {
     return resourceFindings({ machines, reports, here: null }).map(({ check }) => check);
   };
   expect([checksWith(21), checksWith(20)]).toEqual([[], ["disk_space"]]);
-});
-
-test("the JSON of a finding has an unambiguous name, and the check that 0.3.0 printed", () => {
-  const finding = { severity: "warning", nodes: [], here: false, message: "", command: "" } as const;
-  expect(["disk_space", "spaces"].map((check) => findingJson({ ...finding, check }, ""))).toEqual([
-    { ...finding, name: "disk_space", check: "space" },
-    { ...finding, name: "spaces", check: "spaces" },
-  ]);
 });

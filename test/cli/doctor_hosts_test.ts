@@ -72,7 +72,7 @@ test.each([
   expect(message).not.toContain("repeat the steps");
   const json = findingJson(diagnose(examination).find(isMeant), command);
   expect(json.message).not.toMatch(/on host-/);
-  expect(Object.keys(json).sort()).toEqual(["check", "command", "here", "message", "name", "nodes", "severity"]);
+  expect(Object.keys(json).sort()).toEqual(["command", "here", "message", "name", "nodes", "severity"]);
 });
 
 test("a fix for several hosts begins with one, and names the others", () => {

@@ -21,9 +21,9 @@ import { firstOutput } from "../helpers/first_output.ts";
 const binary = proaBinary();
 const sources = fileURLToPath(new URL("../../cli/bun.ts", import.meta.url));
 
-/** What a run of `proa doctor --json` has found, as `check nodes`, and its exit status. */
+/** What a run of `proa doctor --json` has found, as `name nodes`, and its exit status. */
 function found({ stdout, status }: Finished) {
-  return { list: JSON.parse(stdout).findings.map(({ check, nodes }) => `${check} ${nodes.join()}`), status };
+  return { list: JSON.parse(stdout).findings.map(({ name, nodes }) => `${name} ${nodes.join()}`), status };
 }
 
 extendedTest("doctor passes a healthy demo, and reports an at-risk or lost quorum with a fix", () =>
@@ -69,7 +69,7 @@ test.skipIf(reason !== null)(
       const first = found(await cluster.proa(["doctor", "--json"]));
       expect(first.status).toBe(7);
       expect(first.list.toSorted()).toEqual([
-        ...["backups ", "certificates 1,2,3", "clocks 2", "descriptors 1", "settings 3", "space 3", "versions 3"],
+        ...["backups ", "certificates 1,2,3", "clocks 2", "descriptors 1", "disk_space 3", "settings 3", "versions 3"],
       ]);
 
       await until("node 1 leads", async () => {

@@ -125,9 +125,9 @@ test("doctor names the replica whose code has diverged", () =>
       override apply = (line: string): number => this.lines.push(line.toLowerCase());
     }
     const [one] = await Promise.all([start(1), start(2), start(3, { machine: () => new Diverged() })]);
-    const findings = async (): Promise<{ check: string; severity: string }[]> => {
+    const findings = async (): Promise<{ name: string; severity: string }[]> => {
       const { stdout } = await proa(["doctor", "--json", "-e", one.service, "--timeout", "30s"]);
-      return JSON.parse(stdout).findings.filter(({ check }: { check: string }) => check === "replicas");
+      return JSON.parse(stdout).findings.filter(({ name }: { name: string }) => name === "replicas");
     };
     await fill(one);
     expect(await findings()).toEqual([]);
