@@ -46,7 +46,7 @@ export function diagnose(examination: Examination, hosts: NodeHosts = noHosts): 
   return sortBySeverity([...unexplainedStates(examination, findings), ...findings]);
 }
 
-/** Nodes that degrade the cluster, but that no check has named. Compatibility (0.4.0): they leave the exit code at 0. */
+/** Nodes that degrade the cluster, but that no check has named. */
 function unexplainedStates({ view, silent }: Examination, findings: readonly Finding[]): readonly Finding[] {
   if (view.health !== "degraded") return [];
   const named = findings.filter(needsAttention).flatMap(({ nodes }) => nodes);
@@ -55,6 +55,6 @@ function unexplainedStates({ view, silent }: Examination, findings: readonly Fin
     const command = proa`cluster status --watch`;
     return message === null
       ? []
-      : [{ severity: "advice", check: "quorum", nodes: [node.id], here: false, message, command }];
+      : [{ severity: "warning", check: "quorum", nodes: [node.id], here: false, message, command }];
   });
 }

@@ -46,7 +46,8 @@ test.each(Object.entries(states))("status, doctor and dashboard agree when %s", 
     const findings = diagnose(examination);
     const [conclusion] = summaryText(examination.view, findings).split(/[,;]/);
     expect(conclusion).toBe(`The cluster is ${verdict === "healthy" ? "healthy" : `not healthy: ${verdict}`}`);
-    if (verdict !== "healthy") expect(findings.filter(({ check }) => check !== "backups")).not.toEqual([]);
+    if (verdict !== "healthy")
+      expect(findings.filter(({ check, severity }) => check !== "backups" && severity !== "advice")).not.toEqual([]);
   }
 });
 
@@ -65,10 +66,10 @@ test("the fix for paused backups sets a new address", () => {
   });
 });
 
-test("a degraded node that no check names is advice, so the exit code stays 0", () => {
+test("a degraded node that no check names needs attention", () => {
   const findingsOf = (state: keyof typeof states) => diagnose(examinationOf(surveyOf(sample(states[state][1]).nodes)));
   expect(findingsOf("a node is joining")).toMatchObject([
-    { severity: "advice", nodes: [3], message: "node 3 does not host the space yet" },
+    { severity: "warning", nodes: [3], message: "node 3 does not host the space yet" },
   ]);
   expect(findingsOf("a node is down").map(needsAttention)).toEqual([true]);
 });
