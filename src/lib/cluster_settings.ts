@@ -195,8 +195,7 @@ export function readSetting(given: unknown, row: ClusterSetting): number | strin
   if (row.type === "keys") return text === null ? null : publicKeysIn(text).join();
   if (row.type === "count" || row.type === "size") {
     if (text === null) return typeof given === "number" ? given : null;
-    // Compatibility (0.3.0): a count may have a binary unit.
-    return row.type === "size" || /^\d+([KMG]iB)?$/.test(text) ? sizeBytes(text) : null;
+    return row.type === "size" || /^\d+$/.test(text) ? sizeBytes(text) : null;
   }
   if (hasNone(row) && /^(none|off|0)$/i.test(text ?? String(given))) return 0;
   const ms = text === null ? null : durationMs(text);

@@ -26,7 +26,7 @@ test("zero is spelled none only where that is valid", () => {
 });
 
 test("a value is checked by the type and the bounds of its row", () => {
-  const body = { history_bytes: "512MB", history_age: "1500ms", backup_interval: "1m", request_answers: "1KiB" };
+  const body = { history_bytes: "512MB", history_age: "1500ms", backup_interval: "1m", request_answers: "1024" };
   expect(parseSettings(body)).toEqual({
     ...{ history_bytes: 512e6, history_age: 2 },
     ...{ backup_interval: 60_000, request_answers: 1024 },
@@ -37,6 +37,7 @@ test("a value is checked by the type and the bounds of its row", () => {
     [{ history_age: "3651d" }, '"3651d" is not a duration of up to 3650d, or none'],
     [{ backup_interval: "none" }, '"none" is not a duration of at least 1s'],
     [{ backup_keep: "1.5" }, '"1.5" is not an integer from 1 to 100000'],
+    [{ request_answers: "1KiB" }, "is not an integer"],
     [{ backup_to: 7 }, "it is not a text"],
     [{ toString: 1 }, "there is no setting"],
   ] as const)
