@@ -17,9 +17,7 @@ export function homePath(input: string): string {
 }
 
 function tildeDirectory(): string {
-  // Compatibility (0.3.0): on Windows, `~` is the profile directory even if HOME names another.
-  const named = process.platform === "win32" ? null : homeDirectory(process.env);
-  return named ?? process.getBuiltinModule("node:os").homedir();
+  return homeDirectory(process.env) ?? process.getBuiltinModule("node:os").homedir();
 }
 
 function pathError(path: string): string | null {
