@@ -169,7 +169,7 @@ async function fetchChanges(
     const result = await polls.poll({ selection, from, timeoutMs, travelMs }, request);
     const { endpoint, history, outcome } = result;
     const rejection = request.pin.rejectionOf(history, "watch");
-    // Compatibility (0.4.0): programs expect FUTURE_REVISION from a cluster that was created again with the same id.
+    // A new cluster with the same id may lack the revision. COMPACTED would make the program reload from that cluster.
     if (rejection !== null && request.pin.id === history.id)
       await rejectFutureRevision(request, from.revision, rejection.reason);
     if (rejection !== null) throw rejection;
