@@ -2,7 +2,7 @@
  * Writes docs/reference/library from the declarations and doc comments of the entry points, with TypeDoc: `npm run docs`.
  * An argument names another folder.
  * Fails if a public declaration has no comment, mentions a type that its entry point does not export, or is a second
- * name without `@deprecated`.
+ * name of another export.
  */
 import { join, resolve } from "node:path";
 import { Application, Converter } from "typedoc";
