@@ -206,7 +206,7 @@ blob() {
 
 write_config() {
   cat <<CONFIG
-{"architecture":"$architecture","os":"linux","config":{"User":"$uid:$uid","ExposedPorts":{"4001/tcp":{},"4001/udp":{},"5001/tcp":{}},"Env":["PATH=/usr/bin","HOME=/data","PROA_DATA=/data","PROA_LISTEN=0.0.0.0","PROA_LISTEN_SERVICE=0.0.0.0"],"Entrypoint":["/usr/bin/proa"],"Cmd":["node","start"],"Volumes":{"/data":{}},"WorkingDir":"/data","StopSignal":"SIGTERM","Labels":{"org.opencontainers.image.title":"proa","org.opencontainers.image.licenses":"$licenses"}},"rootfs":{"type":"layers","diff_ids":["sha256:$1"]},"history":[{"created_by":"image.sh"}]}
+{"architecture":"$architecture","os":"linux","config":{"User":"$uid:$uid","ExposedPorts":{"4001/tcp":{},"4001/udp":{},"5001/tcp":{}},"Env":["PATH=/usr/bin","HOME=/data","PROA_DATA=/data","PROA_LISTEN=0.0.0.0","PROA_LISTEN_CLIENT=0.0.0.0"],"Entrypoint":["/usr/bin/proa"],"Cmd":["node","start"],"Volumes":{"/data":{}},"WorkingDir":"/data","StopSignal":"SIGTERM","Labels":{"org.opencontainers.image.title":"proa","org.opencontainers.image.licenses":"$licenses"}},"rootfs":{"type":"layers","diff_ids":["sha256:$1"]},"history":[{"created_by":"image.sh"}]}
 CONFIG
 }
 
