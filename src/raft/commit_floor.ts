@@ -78,7 +78,7 @@ function setFloor(state: RaftState, floor: CommitFloor | null): void {
 
 /**
  * Sends pre-votes for an empty log, in place of a campaign. They win nothing, but they wake a quiescent group, and the
- * responses show which voters run. Every release responds to them.
+ * responses show which voters run.
  */
 export function probeVoters(state: RaftState, voters = otherVoters(state)): void {
   if (state.isRemoved || state.hasWrongDirectory) return;

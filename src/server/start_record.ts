@@ -1,6 +1,6 @@
 /**
- * The field `start` of `security.json`: the settings of the last successful `proa node start`. Every other entry point,
- * and every release without this field, removes it when it starts the node, so the field never describes an older start.
+ * The field `start` of `security.json`: the settings of the last successful `proa node start`. Every other entry point
+ * removes it when it starts the node, so the field never describes an older start.
  */
 import { isRecord } from "../lib/json.ts";
 import { hasIdentity } from "../storage/mod.ts";

@@ -256,14 +256,14 @@ export function transferError(
   }
 }
 
-/** Compatibility (0.3.0): the code is OVERLOADED because clients split a batch of reads when they receive that code. */
+/** The code is OVERLOADED because clients split a batch of reads when they receive that code. */
 export function responseTooLargeError(): ProaError {
   return new ProaError("OVERLOADED", "Cannot read: the response exceeds the size limit", {
     hint: "read fewer keys in one request",
   });
 }
 
-/** The error has no reason of its own, and may come from a node of an earlier release. */
+/** The error has no reason of its own, and may come from another node. */
 export function isResponseTooLarge({ message }: ProaError): boolean {
   return message === responseTooLargeError().message;
 }

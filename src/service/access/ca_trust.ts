@@ -11,7 +11,6 @@ import { type Authority, authorityIn, caRecord, replacedKeyIds } from "../join/j
 import { type Credentials, hasPassword } from "./caller.ts";
 import { clientRejected, newCertificateHint } from "./access_errors.ts";
 
-/** Compatibility (0.2.0): nodes recognize their removal by this text. */
 export const removalReason = (id: number): string =>
   `node ${id} was removed from the cluster, so its certificate is revoked`;
 

@@ -1,6 +1,6 @@
 /**
  * The certificates that the members use. With the operator's CA the cluster has no record of them, so this node reads
- * them from a handshake with each member's client port. That needs no permission, and works with every release.
+ * them from a handshake with each member's client port. That needs no permission.
  */
 import type { NodeId } from "../../raft/mod.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
