@@ -39,8 +39,8 @@ export const clientMutants: readonly Mutant[] = [
   }),
   wholeMutant("edge: a repeated compaction at revision 1 succeeds", {
     file: "src/protocols/etcd/kv_service.ts",
-    find: "node.view(groupZero).level < featureLevels.records",
-    replace: "true",
+    find: "if (record !== null && Number(record.value) >= revision) return false;",
+    replace: "",
   }),
   wholeMutant("edge: a mirror follows an empty cluster", {
     file: "src/client/watch/mirror.ts",

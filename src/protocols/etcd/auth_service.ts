@@ -185,7 +185,7 @@ function roles(): readonly Rpc[] {
     }),
     rootCall(["RoleList", "role/list"], EmptyMessage, RolesResponse, async (_, { context }) => {
       const names = [...(await readPolicy(clusterCallOf(context))).roles.keys()];
-      const listsRoot = !context.level.isAgreed || context.cluster.node.records.get(rootRoleRecord) !== null;
+      const listsRoot = context.cluster.node.records.get(rootRoleRecord) !== null;
       return { header: headerOf(context), roles: listsRoot ? [...names, rootName].sort() : names };
     }),
     rootCall(["RoleDelete", "role/delete"], RoleRequest, HeaderOnlyResponse, async ({ role: name }, { context }) => {
@@ -235,9 +235,8 @@ async function digestOf(
   return new Uint8Array(Buffer.from(hashedPassword, "base64"));
 }
 
-/** Returns false if that changes nothing. Compatibility (0.1.0): below feature level 4 the role is always listed. */
-async function setRootListed(context: EtcdContext, isListed: boolean): Promise<boolean> {
-  if (!context.level.isAgreed) return true;
+/** Returns false if that changes nothing. */
+function setRootListed(context: EtcdContext, isListed: boolean): Promise<boolean> {
   const change = isListed ? { value: "true", ifRevision: 0 } : { value: null };
   return changeRecords(rootCallOf(context), [{ name: rootRoleRecord, ...change }]);
 }

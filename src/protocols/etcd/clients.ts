@@ -10,6 +10,7 @@ import { watchChanges } from "../../service/watch/watch_changes.ts";
 import { type ChangesQuery, defaultSpace } from "../../wire/mod.ts";
 import { clusterIdOf, type EtcdContext } from "./context.ts";
 import { etcdNotFound } from "./errors.ts";
+import type { EtcdSettings } from "./settings.ts";
 import { requestTimeoutMs, SharedAccess, StoreAccess } from "./store_access.ts";
 import { mark } from "../../lib/simulation.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
@@ -22,16 +23,13 @@ const cachedTokenLengthMax = 1024;
 /** The header that names the space of a call. */
 export const spaceHeader = "proa-space";
 
-/** What all clients of one etcd port share. */
-type PortState = Pick<EtcdContext, "settings" | "level">;
-
 export class Clients {
   /** The state of each space, by group. */
   private readonly spaces = new Map<number, ClientsOfSpace>();
 
   constructor(
     private readonly cluster: ServiceContext,
-    private readonly port: PortState,
+    private readonly settings: EtcdSettings,
     /** The default space of calls. */
     private readonly fallbackSpace: string = defaultSpace,
   ) {
@@ -57,7 +55,7 @@ export class Clients {
     if (clients === undefined)
       spaces.set(
         space.id,
-        (clients = new ClientsOfSpace(cluster, { ...cluster, space: name, group: space.id }, this.port)),
+        (clients = new ClientsOfSpace(cluster, { ...cluster, space: name, group: space.id }, this.settings)),
       );
     return clients.contextOf(call);
   };
@@ -90,7 +88,7 @@ class ClientsOfSpace {
   constructor(
     private readonly cluster: ServiceContext,
     private readonly service: ServiceContext,
-    private readonly port: PortState,
+    private readonly settings: EtcdSettings,
   ) {
     this.shared = new SharedAccess(service);
     this.remoteFeed = new ChangeFeed(service.clock, {
@@ -135,14 +133,10 @@ class ClientsOfSpace {
   }
 
   private pollHost(query: ChangesQuery, done: (response: Uint8Array | null) => void): void {
-    const {
-      service,
-      port: { level },
-    } = this;
-    const extended = level.isAgreed;
-    const poll = { query: { ...query, extended }, timeoutMs: requestTimeoutMs, caller: ownCaller };
+    const { service } = this;
+    const poll = { query: { ...query, extended: true }, timeoutMs: requestTimeoutMs, caller: ownCaller };
     service.router.poll(service.group, poll, (outcome) => {
-      const isUsable = outcome.kind === "done" && extended === level.isAgreed && !service.node.hosts(service.group);
+      const isUsable = outcome.kind === "done" && !service.node.hosts(service.group);
       const { freshness } = service.access;
       const now = service.clock.now();
       if (!isUsable || freshness.hasLeaseAt(now)) return done(isUsable ? outcome.body : null);
@@ -166,7 +160,7 @@ class ClientsOfSpace {
       service,
       cluster,
       poll: (request, done) => watchChanges(service, { ...request, label: "etcd watch" }, done),
-      ...this.port,
+      settings: this.settings,
       feed: () =>
         node.hosts(group)
           ? service.spaces.contextOf({ name: service.space, id: group }).watches.openFeed()

@@ -1,5 +1,5 @@
 /** The Cluster service of etcd: lists and changes members. */
-import { nullIfFailed, ProaError } from "../../lib/errors.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { addressOfUrl, freeServiceAddress, storedAddresses } from "../../lib/member_url.ts";
 import type { MembershipRequest } from "../../store/groups/mod.ts";
 import { auditChange } from "../../service/access/audit.ts";
@@ -22,9 +22,8 @@ import {
 } from "./proto/cluster_messages.ts";
 import type { Id, MessageOf } from "./proto/schema.ts";
 import { asDiagnostic, type Rpc, unary } from "./rpc.ts";
-import { type Call, afterChange } from "../../service/call.ts";
-import { agreeOnLevel } from "../../service/cluster/level.ts";
-import { featureLevels } from "../../wire/mod.ts";
+import { afterChange } from "../../service/call.ts";
+import { belowFloorError } from "../../service/errors.ts";
 
 const idMax = 0xffff_ffff;
 /** Membership is independent of the store's revision, so these responses carry no revision. */
@@ -66,16 +65,17 @@ export function clusterService(members: EtcdMembers): readonly Rpc[] {
       MemberAddRequest,
       MemberAddResponse,
       async ({ peerURLs, isLearner }, { context }) => {
-        const { level, settings } = context;
+        const { settings } = context;
         const others = await checkPeerUrls(context, members, { ID: 0, peerURLs });
         if (isLearner && others.filter((member) => member.isLearner).length >= settings.learnersMax)
           throw etcdError("tooManyLearners");
-        if (!level.isAgreed) await tryToRaiseLevel(rootCallOf(context));
+        // Below the floor level the record could not be stored, and the new member would never promote itself.
+        const { floorObstacle } = context.cluster.node;
+        if (floorObstacle !== null) throw belowFloorError(floorObstacle);
         const server = serverOf(context, peerURLs);
-        const added = await change(context, { kind: "add", server });
-        const response = level.isAgreed
-          ? await afterChange(update(context, server.id, { peerURLs, addedAs: isLearner ? "learner" : "voter" }))
-          : added;
+        await change(context, { kind: "add", server });
+        const addedAs = isLearner ? "learner" : "voter";
+        const response = await afterChange(update(context, server.id, { peerURLs, addedAs }));
         return { ...response, member: response.members.find(({ ID }) => ID === server.id) ?? null };
       },
     ),
@@ -172,12 +172,4 @@ function errorOf(error: unknown, request: MembershipRequest): unknown {
   };
   const name = names[error.code];
   return name === undefined ? error : etcdError(name);
-}
-
-/**
- * A member is promoted automatically only at level 4, which cannot be agreed later until that member has started. During
- * a rolling upgrade it is added as a plain learner instead.
- */
-async function tryToRaiseLevel(call: Call): Promise<void> {
-  await agreeOnLevel({ ...call, deadline: call.context.clock.now() + 2000 }, featureLevels.etcd).catch(nullIfFailed);
 }

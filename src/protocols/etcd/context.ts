@@ -26,7 +26,6 @@ export interface EtcdContext {
   /** The change feed of the space. Throws a `ProaError` if this node receives no more changes. */
   readonly feed: () => ChangeFeed;
   readonly settings: EtcdSettings;
-  readonly level: { readonly isAgreed: boolean };
   /** This node's term. As an accessor it would make the copy in {@link withMemory}, and each use of that copy, slow. */
   readonly currentTerm: () => number;
   /** The etcd cluster id: the first half of proa's cluster id. */

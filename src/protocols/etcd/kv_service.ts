@@ -1,11 +1,9 @@
 /** The KV service of etcd: one key, a range, or a transaction. */
 import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import { changeRecords, newestRecords } from "../../service/cluster/records.ts";
-import { groupZero } from "../../service/group.ts";
 import { compactHistory } from "../../service/keys/compaction.ts";
 import { mapInSlices } from "../../service/slices.ts";
 import {
-  featureLevels,
   readGetResponse,
   readRangeResponse,
   writeDelete,
@@ -221,9 +219,8 @@ async function compact(context: EtcdContext, revision: number): Promise<number> 
  * only a cluster record remembers them. Returns false if `revision` is compacted already.
  */
 async function recordEmptyCompaction(context: EtcdContext, revision: number): Promise<boolean> {
-  const { node, group } = context.service;
+  const { group } = context.service;
   if (revision < 0 || (await compactedRevision(context.store, "linearizable")) > 1) return false;
-  if (node.view(groupZero).level < featureLevels.records) return true;
   const name = `etcd/compaction/${group}`;
   const call = callOf(context);
   for (;;) {

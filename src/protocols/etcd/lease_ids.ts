@@ -8,14 +8,14 @@ const idsPerQuery = 10_000;
 
 /** Updates `holders` in place. `isLocal` says that they were read from this node's own copy of the store. */
 export async function resolveLeaseIds(
-  { store, level, service }: EtcdContext,
+  { store, service }: EtcdContext,
   holders: readonly ({ lease: Id } | null | undefined)[],
   { isLocal = true } = {},
 ): Promise<void> {
   const aliased = holders.filter(
     (holder): holder is { lease: Id } => typeof holder?.lease === "number" && holder.lease >= aliasedIdMin,
   );
-  if (aliased.length === 0 || !level.isAgreed) return;
+  if (aliased.length === 0) return;
   const consistency = isLocal && service.node.hosts(service.group) ? "stale" : "linearizable";
   for (let start = 0; start < aliased.length; start += idsPerQuery) {
     const page = aliased.slice(start, start + idsPerQuery);

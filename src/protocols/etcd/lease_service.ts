@@ -104,15 +104,13 @@ export async function grant(
   context: EtcdContext,
   { TTL, ID }: { readonly TTL: number; readonly ID: Id },
 ): Promise<{ readonly ID: Id; readonly TTL: number }> {
-  const { store, level } = context;
+  const { store } = context;
   if (TTL > ttlRejectedAbove) throw etcdError("leaseTtlTooLarge");
   const ttlMs = Math.min(ttlMax, Math.max(ttlMin, TTL)) * 1000;
   for (;;) {
     const etcdId = ID === 0 ? randomId(context.service.platform) : ID;
     const { id, alias } = storedLeaseId(etcdId);
-    // Compatibility (0.1.0): below level 4, the lease is an ordinary one. Only an ID that needs an alias raises the
-    // level.
-    const command = { kind: "grant", id, ttlMs, ...((level.isAgreed || alias !== 0n) && { etcd: { alias } }) } as const;
+    const command = { kind: "grant", id, ttlMs, etcd: { alias } } as const;
     const result = await store.run((writer) => writeLease(writer, command));
     if (result.status !== "leaseExists" || ID !== 0)
       return { ID: etcdId, TTL: readGrantedLease(done(result)).ttlMs / 1000 };

@@ -8,7 +8,6 @@ import { promotesItself } from "../../service/cluster/member_record.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
-import { featureLevels } from "../../wire/mod.ts";
 import type { EtcdMembers } from "./members.ts";
 import { addressOfUrl, freeServiceAddress, storedAddresses } from "../../lib/member_url.ts";
 
@@ -16,8 +15,6 @@ import { addressOfUrl, freeServiceAddress, storedAddresses } from "../../lib/mem
 const retryMs = { min: 100, max: 2000 };
 /** Short, because a stopping node waits for the requests in flight. Milliseconds. */
 const attemptMs = 2000;
-/** A new cluster agrees on its feature level within this time after its first election. Milliseconds. */
-const foundingMs = 2000;
 
 export class MemberReconciler {
   private readonly stopListening: () => void;
@@ -27,7 +24,6 @@ export class MemberReconciler {
   private hasChanged = false;
   private isStopped = false;
   private isPublished = false;
-  private readySince = Infinity;
 
   constructor(
     private readonly service: ServiceContext,
@@ -72,7 +68,7 @@ export class MemberReconciler {
       const found = await Promise.all(context.node.servers.map((server) => this.follow(storedAddresses(server))));
       if (context.node.view(groupZero).ready)
         await this.publish({ context, caller: ownCaller, deadline: context.clock.now() + attemptMs });
-      return found.every(Boolean) && (this.onReady === undefined || this.readySince === Infinity);
+      return found.every(Boolean);
     } catch (error) {
       if (!(error instanceof ProaError)) reportInternalError("request", error);
       return false;
@@ -84,8 +80,7 @@ export class MemberReconciler {
       members,
       service: { node },
     } = this;
-    // A restart must not raise the feature level, because that prevents a rollback.
-    if (!this.isPublished && node.view(groupZero).level >= featureLevels.etcd) {
+    if (!this.isPublished) {
       await members.update(call, node.id, (record) => members.withOwnAttributes(record));
       this.isPublished = true;
     }
@@ -93,9 +88,6 @@ export class MemberReconciler {
     if (promotesItself(node, node.id)) await catchUp(call);
     if (promotesItself(node, node.id))
       await changeMembers(call, { request: { kind: "promote", id: node.id }, plan: false });
-    const now = this.service.clock.now();
-    this.readySince = Math.min(this.readySince, now);
-    if (!this.isPublished && now < this.readySince + foundingMs) return;
     this.onReady?.();
     this.onReady = undefined;
   }

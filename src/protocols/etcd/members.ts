@@ -17,7 +17,6 @@ import { groupZero } from "../../service/group.ts";
 import type { Member } from "./proto/cluster_messages.ts";
 import type { EtcdSettings } from "./settings.ts";
 import { addressOfUrl } from "../../lib/member_url.ts";
-import { featureLevels } from "../../wire/mod.ts";
 import { pause } from "../../lib/sleep.ts";
 
 /** How long the status of a member without a record is cached. Milliseconds. */
@@ -144,7 +143,7 @@ export class EtcdMembers {
     };
   }
 
-  /** A member stores its attributes as soon as there is a leader, unless the cluster stays below feature level 4. */
+  /** A member stores its attributes as soon as it is ready. */
   private async awaitRecord(id: number): Promise<void> {
     const { clock, node } = this.service;
     for (
@@ -152,9 +151,7 @@ export class EtcdMembers {
       clock.now() < deadline;
       await pause(clock, publishingMs.step)
     ) {
-      const { ready, level, revision } = node.view(groupZero);
-      const isFounding = level === 0 && revision === 1;
-      if (this.recordOf(id).name !== undefined || !ready || (level < featureLevels.etcd && !isFounding)) return;
+      if (this.recordOf(id).name !== undefined || !node.view(groupZero).ready) return;
     }
   }
 

@@ -279,10 +279,10 @@ export class RangeWatch implements Subscriber, Recipient {
   }
 
   private async readOnce(store: StoreAccess, from: ChangesPosition): Promise<ChangesResponse | ProaError> {
-    const { level, service, user } = this.owner.context;
-    const { node, spaces, space, group } = service;
+    const { service, user } = this.owner.context;
+    const { spaces, space, group } = service;
     if (!spaces.has(group)) throw spaces.unknown(space);
-    const query = { ...this.range, from, extended: node.hosts(group) || level.isAgreed };
+    const query = { ...this.range, from, extended: true };
     const reader = await store.read((writer) => writeChanges(writer, query), 1, "stale").catch(asProaError);
     if (reader instanceof ProaError) return reader;
     if (mustConfirmChanges(service, user.credentials)) await confirmCredentials(this.owner.context);

@@ -35,9 +35,6 @@ import { type EtcdOptions, etcdSettings, messageBytesMaxOf, reportedQuota } from
 import { StartupGate } from "./startup_gate.ts";
 import { Traffic } from "./traffic.ts";
 import { watchService } from "./watch_service.ts";
-import type { EtcdContext } from "./context.ts";
-import { groupZero } from "../../service/group.ts";
-import { featureLevels } from "../../wire/mod.ts";
 import type { Listen } from "../../net/http/stream.ts";
 import { healthService } from "./health_service.ts";
 import { watchBackendQuota } from "./quota.ts";
@@ -129,7 +126,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     scheme: tls === null ? "http" : "https",
     settings,
   });
-  const { contextOf, groupOf } = new Clients(service, { settings, level: featureLevelOf(service) }, options.space);
+  const { contextOf, groupOf } = new Clients(service, settings, options.space);
   const traffic = new Traffic();
   const compactions = new Compactions(service.node);
   const contenders = new Contenders();
@@ -314,12 +311,4 @@ function admit(context: ServiceContext, client: ClientConnection, check: () => v
     const code = error.code === "NO_LEADER" ? grpcCodes.unavailable : grpcCodes.permissionDenied;
     return { code, message: `etcdserver: ${error.message}` };
   }
-}
-
-function featureLevelOf({ node }: ServiceContext): EtcdContext["level"] {
-  return {
-    get isAgreed() {
-      return node.view(groupZero).level >= featureLevels.etcd;
-    },
-  };
 }

@@ -10,7 +10,7 @@ test("a token is cached, but an oversized token and a password are not", () =>
   withSingleNode(async (single) => {
     const { context } = single.service;
     await enableUsers(single);
-    const { contextOf } = new Clients(context, { settings: etcdSettings({}), level: { isAgreed: true } });
+    const { contextOf } = new Clients(context, etcdSettings({}));
     const isCached = (token: string): boolean => {
       const call = {
         metadata: (name: string) => (name === "token" ? token : null),
@@ -28,10 +28,7 @@ test("a token is cached, but an oversized token and a password are not", () =>
 test("each call of one connection has the caller of its own token", () =>
   withSingleNode(async (single) => {
     await enableUsers(single);
-    const { contextOf } = new Clients(single.service.context, {
-      settings: etcdSettings({}),
-      level: { isAgreed: true },
-    });
+    const { contextOf } = new Clients(single.service.context, etcdSettings({}));
     const client = new PlainClient(() => "127.0.0.1");
     const contexts = ["one", "two", null, "one"].map((token) =>
       contextOf({ metadata: (name: string) => (name === "token" ? token : null), client }),

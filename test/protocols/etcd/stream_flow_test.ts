@@ -198,7 +198,7 @@ test("a watch stream authorizes one request at a time, and a keep-alive stream p
   withSingleNode(async (single) => {
     await enableUsers(single);
     const service = single.service.context;
-    const clients = new Clients(service, { settings: context.settings, level: { isAgreed: true } });
+    const clients = new Clients(service, context.settings);
     const metadata = (): null => null;
     const anonymous = clients.contextOf({ client: new PlainClient(() => "127.0.0.1"), metadata });
     const seen: string[] = [];
