@@ -22,7 +22,7 @@ import type { Access } from "./access/access.ts";
 import { auditDenial, auditRequest } from "./access/audit.ts";
 import { anonymousCaller } from "./access/caller.ts";
 import { reusedError } from "./errors.ts";
-import { groupZero, spaceOf } from "./group.ts";
+import { spaceOf } from "./group.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "./limits.ts";
 import { failed, type OnOutcome, type ServiceOutcome, type ServiceRequest } from "./request.ts";
 import { bindRequestIds, type BoundRequest, checkReceipts } from "./request_ids.ts";
@@ -120,10 +120,10 @@ export class Pipeline {
   private bind(request: ServiceRequest): BoundRequest | null {
     const { kind, hops, body, caller = anonymousCaller } = request;
     if (kind !== "write" || !hasRequestId(body)) return null;
-    const { node, access } = this.options;
+    const { access } = this.options;
     const { enabled } = access.rules;
     if (hops > 0 && (!enabled || caller.isForwarded)) return null;
-    return bindRequestIds(request, enabled ? caller.user : null, node.view(groupZero).level);
+    return bindRequestIds(request, enabled ? caller.user : null);
   }
 
   private rightsOf(request: ServiceRequest): Rights {

@@ -1,6 +1,5 @@
 /** Binds requests with an id to their content and their user, and checks a stored response against both. */
 import { hash } from "node:crypto";
-import { touchesLeases } from "../auth/permission_checks.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
@@ -8,18 +7,14 @@ import {
   beginOnce,
   CommandCursor,
   decodeOnce,
-  decodeTxn,
   endOnce,
   fingerprintOf,
   haveDifferentOwners,
-  featureLevels,
   payloadHeaderBytesMax,
   readResult,
   readStoredResponse,
   readTxnResult,
   type RequestOrigin,
-  someCommand,
-  writeLegacyFingerprint,
   writeResult,
 } from "../wire/mod.ts";
 import type { ServiceRequest } from "./request.ts";
@@ -28,29 +23,23 @@ export interface BoundRequest {
   /** A copy of the commands, preceded in its buffer by room for a payload header. */
   readonly commands: Uint8Array;
   /** For each command; null for a command without an id. */
-  readonly origins: readonly (RequestOrigin | null)[];
+  readonly origins: readonly (BoundOrigin | null)[];
+}
+
+interface BoundOrigin extends RequestOrigin {
   /**
-   * Compatibility (0.1.0): set below feature level 4 if a matching fingerprint means the same commands, which the
-   * caller may run.
+   * Format (0.1.0): a response that was stored below feature level 4 has no owner. If a user's request read keys, the
+   * response has the fingerprint of the commands instead of the one that the client supplied.
    */
-  readonly matchesByContent: boolean;
+  readonly ownerlessFingerprint: number;
 }
 
 const headroom = new Uint8Array(payloadHeaderBytesMax);
 
-/** Adds an origin to each command with an id. `user` is null without authentication; `level` is the agreed level. */
-export function bindRequestIds(
-  { body, fingerprint }: ServiceRequest,
-  user: string | null,
-  level: number,
-): BoundRequest {
+/** Adds an origin to each command with an id. `user` is null without authentication. */
+export function bindRequestIds({ body, fingerprint: supplied }: ServiceRequest, user: string | null): BoundRequest {
   const owner = user === null ? 0 : Number.parseInt(hash("sha256", user).slice(0, 13), 16);
-  const hasField = level >= featureLevels.origins;
-  // Without an owner, only the commands can show that the values in a stored response are for this user.
-  const needsContent =
-    fingerprint !== undefined && !hasField && user !== null && (readsKeys(body) || touchesLeases(body));
-  const supplied = needsContent ? undefined : fingerprint;
-  const origins: (RequestOrigin | null)[] = [];
+  const origins: (BoundOrigin | null)[] = [];
   const writer = new ByteWriter(body.length + 96);
   writer.bytes(headroom);
   for (let cursor = new CommandCursor(body), start = 0; cursor.next(); start = cursor.end) {
@@ -60,18 +49,15 @@ export function bindRequestIds(
       continue;
     }
     const { born, session, seq, commands, origin: given } = decodeOnce(cursor.body());
-    const origin = { fingerprint: supplied ?? given?.fingerprint ?? fingerprintOf(commands), owner };
-    const begin = beginOnce(writer, { born, session, seq, origin: hasField ? origin : undefined });
+    const fingerprint = supplied ?? given?.fingerprint ?? fingerprintOf(commands);
+    const ownerlessFingerprint = supplied === undefined || user === null ? fingerprint : fingerprintOf(commands);
+    const origin = { fingerprint, owner, ownerlessFingerprint };
+    const begin = beginOnce(writer, { born, session, seq, origin });
     writer.bytes(commands);
-    if (!hasField) writeLegacyFingerprint(writer, origin.fingerprint);
     endOnce(writer, begin);
     origins.push(origin);
   }
-  return {
-    commands: writer.peek().subarray(headroom.length),
-    origins,
-    matchesByContent: !hasField && supplied === undefined,
-  };
+  return { commands: writer.peek().subarray(headroom.length), origins };
 }
 
 /**
@@ -80,7 +66,7 @@ export function bindRequestIds(
  */
 export function checkReceipts(
   results: Uint8Array,
-  { origins, matchesByContent }: BoundRequest,
+  { origins }: BoundRequest,
   mayReadAll: () => boolean,
 ): Uint8Array | null {
   const reader = new ByteReader(results);
@@ -92,13 +78,10 @@ export function checkReceipts(
       continue;
     }
     const stored = readStoredResponse(result.body);
-    const isReused =
-      stored.origin !== null &&
-      (stored.origin.fingerprint !== origin.fingerprint || haveDifferentOwners(stored.origin, origin));
+    const isReused = stored.origin !== null && !isSameRequest(stored.origin, origin);
     if (isReused && origins.length === 1) return null;
     // Without a recorded owner, the values in the response may be those of another user.
-    const isUnowned =
-      origin.owner !== 0 && (stored.origin === null || (stored.origin.owner === 0 && !matchesByContent));
+    const isUnowned = origin.owner !== 0 && (stored.origin === null || stored.origin.owner === 0);
     const isWithheld = isReused || (isUnowned && !mayReadAll() && containsReads(stored.results));
     writeResult(
       writer,
@@ -106,6 +89,11 @@ export function checkReceipts(
     );
   }
   return writer.peek();
+}
+
+function isSameRequest(stored: RequestOrigin, retry: BoundOrigin): boolean {
+  if (stored.owner === 0 && stored.fingerprint === retry.ownerlessFingerprint) return true;
+  return stored.fingerprint === retry.fingerprint && !haveDifferentOwners(stored, retry);
 }
 
 function containsReads(results: Uint8Array): boolean {
@@ -119,12 +107,4 @@ function containsReads(results: Uint8Array): boolean {
     }
   }
   return false;
-}
-
-function readsKeys(commands: Uint8Array): boolean {
-  return someCommand(commands, (command) => {
-    if (command.kind !== "txn") return command.kind === "query";
-    const txn = decodeTxn(command.body());
-    return readsKeys(txn.then) || readsKeys(txn.else);
-  });
 }

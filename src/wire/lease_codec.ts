@@ -137,9 +137,10 @@ function readRenewalId(reader: ByteReader): LeaseRenewalId {
   return { id: reader.u53(), renewal: reader.u53() };
 }
 
-/** Stores never grant a lease id from this number up. See `writeLegacyFingerprint` in receipt.ts. */
+/** Stores never grant a lease id from this number up. See `readStoredResponse` in receipt.ts. */
 export const fingerprintLeaseIdMin = 2 ** 52;
 
+/** Compatibility (0.7.0): below feature level 4, its nodes also forward requests that end with such a renewal. */
 export function isFingerprintLeaseId(leaseId: number): boolean {
   return leaseId >= fingerprintLeaseIdMin;
 }

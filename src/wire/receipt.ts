@@ -3,7 +3,6 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { decodeStart, encode, fields, u53 } from "../lib/codec.ts";
-import { writeLease } from "./command_table.ts";
 import { fingerprintLeaseIdMin, isFingerprintLeaseId } from "./lease_codec.ts";
 import type { RequestOrigin } from "./once_codec.ts";
 import { readResult, resultsEnd, writeResult } from "./result_codec.ts";
@@ -22,14 +21,9 @@ export function writeReceipt(writer: ByteWriter, origin: RequestOrigin): void {
 }
 
 /**
- * Compatibility (0.1.0): below feature level 4, a log stores the fingerprint of a request as a trailing renewal of a
- * lease that cannot exist. Appends that mark to the commands of a request.
+ * Separates the results from the receipt. Format (0.1.0): below feature level 4, a request ended with the renewal of a
+ * lease that cannot exist, whose id holds the fingerprint. The result of that renewal takes the place of the receipt.
  */
-export function writeLegacyFingerprint(writer: ByteWriter, fingerprint: number): void {
-  writeLease(writer, { kind: "renew", id: fingerprintLeaseIdMin + fingerprint });
-}
-
-/** Separates the results from the receipt. Format (0.1.0): in an entry below feature level 4, a mark takes its place. */
 export function readStoredResponse(stored: Uint8Array): StoredResponse {
   if (stored.length === 0) return { results: stored, origin: null };
 

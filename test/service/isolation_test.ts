@@ -10,10 +10,10 @@ import { submitHere } from "../../src/service/call.ts";
 import {
   fingerprintOf,
   keyBytes,
-  featureLevels,
+  fingerprintLeaseIdMin,
   type RpcRequest,
   writeGet,
-  writeLegacyFingerprint,
+  writeLease,
   writeOnce,
   writePut,
   writeRules,
@@ -23,7 +23,6 @@ import {
 import { bigEndian, concat, handshake, RawClient, webSocketFrame } from "../net/http/wire_bytes.ts";
 import { basic, enableUsers, errorIn, passwords, send } from "./users.ts";
 import { type TestNode, withSingleNode } from "../cluster/single_node.ts";
-import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { ask, connectRpc, rpcRequest } from "./rpc_calls.ts";
 
 const sameId = { "idempotency-key": "1-job", "idempotency-fingerprint": "nightly" };
@@ -69,31 +68,34 @@ test("request ids are scoped per user", () =>
     expect(node.node.view(0).revision).toBe(4);
   }));
 
-test("a request id does not raise the feature level, and below level 4 its second user is rejected", () =>
-  inVirtualTime({ level: 0 }, async ({ cluster, leader }) => {
-    await enableUsers(leader, ...cluster.nodes);
-    expect((await txnAs("root", leader, "secret")).status).toBe(200);
-    expect(errorIn((await txnAs("writer", leader, "app/a")).answer).code).toBe("REQUEST_REUSED");
-    const own = { body: readAndWrite("app/a"), headers: { ...basic("writer"), ...sameId, "idempotency-key": "1-own" } };
-    for (let i = 0; i < 2; i++)
-      expect((await send(leader.url, "POST /v1/txn", own)).answer).toMatchObject({
-        revision: 3,
-        results: [{ found: false }, { op: "put" }],
-      });
-    expect(leader.node.view(0).level).toBe(featureLevels.users);
-  }));
+/** Writes `commands` as a cluster below feature level 4 did: without an owner, and with the fingerprint in a renewal. */
+function writeOwnerless({ node }: TestNode, commands: Uint8Array, fingerprint: number): Promise<unknown> {
+  const renewal = written(writeLease, { kind: "renew", id: fingerprintLeaseIdMin + fingerprint });
+  const body = written(writeOnce, { ...id, commands: Buffer.concat([commands, renewal]) });
+  return new Promise((resolve) => node.write(0, { commands: body, count: 1, stamp: node.rules(0).stamp }, resolve));
+}
 
-test("values in a response that an older build stored are withheld from a restricted user", () =>
+test("values in a response without an owner are withheld from a restricted user", () =>
   withUsers(async (node) => {
-    const commands = new ByteWriter();
-    commands.bytes(readInTxn("secret"));
-    writeLegacyFingerprint(commands, fingerprintOf(keyBytes("nightly")));
-    const old = written((writer) => writeOnce(writer, { ...id, commands: commands.peek() }));
-    await new Promise((resolve) =>
-      node.node.write(0, { commands: old, count: 1, stamp: node.node.rules(0).stamp }, resolve),
-    );
+    await writeOwnerless(node, readInTxn("secret"), fingerprintOf(keyBytes("nightly")));
     expect(errorIn((await txnAs("writer", node, "app/a")).answer).code).toBe("REQUEST_EXPIRED");
   }));
+
+test.each(["supplied", "computed"])(
+  "a retry matches a stored response without an owner by its %s fingerprint",
+  (kind) =>
+    withUsers(async (node) => {
+      const read = written(writeTxnQuery, written(writeGet, keyBytes("app/a")));
+      const put = written(writePut, { key: keyBytes("app/a"), value: keyBytes("new"), ifRevision: null });
+      const commands = written(writeTxn, { compare: [], then: Buffer.concat([read, put]), else: new Uint8Array() });
+      await writeOwnerless(node, commands, fingerprintOf(kind === "supplied" ? keyBytes("nightly") : commands));
+      const { revision } = node.node.view(0);
+      const { answer } = await txnAs("root", node, "app/a");
+      expect(answer).toMatchObject({ revision, results: [{ found: false }, { op: "put" }] });
+      expect(errorIn((await txnAs("writer", node, "app/a")).answer).code).toBe("REQUEST_EXPIRED");
+      expect(node.node.view(0).revision).toBe(revision);
+    }),
+);
 
 test("a client that claims to be a forwarding node does not get another user's response", () =>
   withUsers(async (node) => {
