@@ -119,20 +119,6 @@ test("the responses of all spaces together stay within the memory of a member th
     expect(node.hostedGroups.reduce((sum, id) => sum + node.storeOf(id).memory.responses, 0)).toBeLessThan(300_000);
   }));
 
-test("stored responses are evicted only from feature level 8 on", () =>
-  inVirtualTime({ ...inMemory, level: 0 }, async ({ world, leader, newSession }) => {
-    const { library } = newSession();
-    await library.admin.raiseLevel(7);
-    await library.put("k", value);
-    for (let count = 0; count < 50; count++) await library.txn(readInWrite);
-    world.stateOf(leader).memoryLimitBytes = smallLimitBytes;
-    await world.sleep(7000);
-    expect(leader.node.storeOf(0).memory.responses).toBeGreaterThan(500_000);
-    await library.admin.raiseLevel(8);
-    await world.sleep(2000);
-    expect(leader.node.storeOf(0).memory.responses).toBeLessThan(300_000);
-  }));
-
 test("the responses of an idle space yield to new keys in another space", () =>
   inVirtualTime(inMemory, async ({ world, leader, newSession }) => {
     await newSession().library.admin.createSpace({ name: "s" });

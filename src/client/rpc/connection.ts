@@ -70,8 +70,8 @@ export interface RpcConnectionOptions {
   readonly headers?: () => Readonly<Record<string, string>>;
   /** The space that requests for group 0 address. Null or omitted: `default`. */
   readonly space?: string | null | undefined;
-  /** Lets the small requests of one turn share a frame, once `isSupported` says that the node accepts bundles. */
-  readonly bundling?: { readonly isSupported: () => boolean; readonly defer: (callback: () => void) => void };
+  /** Lets the small requests of one turn share a frame. Must run `callback` at the end of the turn. */
+  readonly deferBundle?: (callback: () => void) => void;
 }
 
 /** A timer that is this late shows that the process was stalled, so responses may be waiting unread. Milliseconds. */
@@ -175,10 +175,10 @@ export class RpcConnection {
   /** Keeps the order of the requests. */
   private send(socket: ClientSocket, frame: Uint8Array<ArrayBuffer>): void {
     const { bundle } = this;
-    const { bundling } = this.options;
+    const { deferBundle } = this.options;
     if (!bundle.hasRoomFor(frame)) this.sendBundle();
-    if (bundling?.isSupported() !== true || !bundle.hasRoomFor(frame)) return socket.send(frame);
-    if (bundle.count === 0) bundling.defer(this.sendBundle);
+    if (deferBundle === undefined || !bundle.hasRoomFor(frame)) return socket.send(frame);
+    if (bundle.count === 0) deferBundle(this.sendBundle);
     bundle.add(frame);
   }
 

@@ -20,7 +20,7 @@ import { promotesItself } from "../../service/cluster/member_record.ts";
 import { replaceVoterAfterMs } from "../../service/cluster/spare_setting.ts";
 import { groupZero } from "../../service/group.ts";
 import { type Node, sparesChange, sparesIn } from "../../store/groups/mod.ts";
-import { featureLevels, type SpaceChange, writeRecordChanges, writeSpaceChange } from "../../wire/mod.ts";
+import { type SpaceChange, writeRecordChanges, writeSpaceChange } from "../../wire/mod.ts";
 import type { BackgroundTask } from "../background_task.ts";
 import { dueReplacement, type Replacement, type Situation, wantedSpares } from "./decisions.ts";
 import { PeerObserver, sampleIntervalMs } from "./peer_observer.ts";
@@ -60,7 +60,6 @@ export class SpareKeeper implements BackgroundTask {
     const alarmed = hasWork ? node.health.status().alarms.map((alarm) => alarm.node) : [];
     const peers = this.observer.observe(raft, { alarmed, stalledMs: (id) => node.health.stalledMs(id) }, clock.now());
     if (!hasWork || !node.isEstablishedLeader(groupZero) || node.health.outOfService !== null) return null;
-    if (node.view(groupZero).level < featureLevels.spares) return null;
     if (isJoint(membership) || log.memberships.changedIndex > log.commitIndex) return null;
     const joining = membership.learners.filter((id) => promotesItself(node, id));
     const afterMs = replaceVoterAfterMs(records);

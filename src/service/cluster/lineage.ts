@@ -43,6 +43,7 @@ export function lineageField(node: NodeService): { readonly lineage?: string | n
   const { level, revision, appliedIndex } = node.view(groupZero);
   // Format (0.4.0): a cluster that was created by that release lacks the record.
   if (level >= featureLevels.records) return { lineage: recordedLineage(node.records) ?? node.clusterId };
+  // Format (0.1.0): a state that has not risen to the floor yet may have no records.
   if (level > 0 || revision > 1) return {};
   // The leader's empty entry can be applied before the lineage is in the log.
   if (node.isFounder) return { lineage: null };

@@ -1,10 +1,9 @@
 /** Compacts the history on request. Only the leader knows whether a revision exists yet. */
 import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { readResult, writeCompact, featureLevels } from "../../wire/mod.ts";
+import { readResult, writeCompact } from "../../wire/mod.ts";
 import { type Call, awaitApplied, reauthorize, submitHere } from "../call.ts";
 import { operation, requireLeader } from "../operation.ts";
-import { groupZero } from "../group.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { listVersions } from "./history.ts";
 
@@ -41,7 +40,6 @@ async function compact(call: Call, target: number): Promise<number> {
       revision: compactedRevision,
     });
   }
-  const retain = call.context.node.view(groupZero).level >= featureLevels.etcd;
-  await submitHere(call, written(writeCompact, { revision: target, retain }), readResult);
+  await submitHere(call, written(writeCompact, { revision: target, retain: true }), readResult);
   return revision;
 }

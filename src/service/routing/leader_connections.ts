@@ -4,7 +4,7 @@ import { type Interruption, noResponse, RpcConnection, type RpcOutcome } from ".
 import { plainHttp, type Security } from "../../client/security.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import { featureLevels, type RpcRequest } from "../../wire/mod.ts";
+import type { RpcRequest } from "../../wire/mod.ts";
 import { type Access, ownCaller } from "../access/access.ts";
 import { groupZero } from "../group.ts";
 import type { PeerLinks } from "./peer_links.ts";
@@ -213,10 +213,7 @@ export class LeaderConnections {
       security,
       authorization,
       headers,
-      bundling: {
-        isSupported: () => this.node.view(groupZero).level >= featureLevels.bundles,
-        defer: (callback) => timers.defer(callback),
-      },
+      deferBundle: (callback) => timers.defer(callback),
     });
     pool.set(endpoint, connection);
     return connection;

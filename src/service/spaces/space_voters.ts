@@ -66,14 +66,5 @@ async function reportOf(
     { query: { spaces: "led" }, headers: lastHop },
     { timeoutMs },
   );
-  if (report.value !== null) return new Map(report.value.spaces?.map(({ id, voters }) => [id, voters]));
-  // Builds before feature level 4 cannot confirm their spaces. Their status is the best evidence available.
-  const confirmed = new Map<GroupId, readonly NodeId[]>();
-  if (((await http.statusOf(peer, { timeoutMs })).value?.level?.known ?? Infinity) >= 4) return confirmed;
-  const { value: list } = await http.call(peer, "GET /v1/spaces", { headers: lastHop }, { timeoutMs });
-  for (const { id, name } of list?.spaces.filter(({ leader }) => leader === peer.id) ?? []) {
-    const { value: status } = await http.statusOf(peer, { timeoutMs, space: name });
-    if (status?.role === "leader" && status.members.outgoing.length === 0) confirmed.set(id, status.members.voters);
-  }
-  return confirmed;
+  return new Map(report.value?.spaces?.map(({ id, voters }) => [id, voters]));
 }

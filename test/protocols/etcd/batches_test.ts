@@ -111,18 +111,16 @@ test("each put of a batch is audited with its own user and revision", () => {
   );
 });
 
-for (const level of [0, undefined] as const) {
-  test(`a follower ${level === 0 ? "sends no bundles to a leader that may be older" : "bundles the puts of a turn"}`, () =>
-    inVirtualTime({ level }, async (scene) => {
-      const frames = await recordFrames(scene);
-      const { cluster, world, follower } = scene;
-      const putKey = (key: number) => send(follower.url, `PUT /v1/kv/${key}`, { body: "v" });
-      await putKey(0);
-      cluster.pause(follower.id); // the requests arrive in one turn
-      const puts = Promise.all([1, 2, 3, 4].map(putKey));
-      await world.sleep(30);
-      cluster.resume(follower.id);
-      expect((await puts).map(({ status }) => status)).toEqual([200, 200, 200, 200]);
-      expect(frames.some(isBundle)).toBe(level !== 0);
-    }));
-}
+test("a follower bundles the puts of a turn", () =>
+  inVirtualTime(async (scene) => {
+    const frames = await recordFrames(scene);
+    const { cluster, world, follower } = scene;
+    const putKey = (key: number) => send(follower.url, `PUT /v1/kv/${key}`, { body: "v" });
+    await putKey(0);
+    cluster.pause(follower.id); // the requests arrive in one turn
+    const puts = Promise.all([1, 2, 3, 4].map(putKey));
+    await world.sleep(30);
+    cluster.resume(follower.id);
+    expect((await puts).map(({ status }) => status)).toEqual([200, 200, 200, 200]);
+    expect(frames.some(isBundle)).toBe(true);
+  }));

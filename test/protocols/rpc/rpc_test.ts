@@ -200,8 +200,7 @@ test("each request of a bundle gets its own response, and a truncated bundle clo
 
 test("bundled requests keep their order among large requests", () =>
   withSingleNode(async (single) => {
-    const bundling = { isSupported: () => true, defer: systemPlatform.clock.defer };
-    using connection = connectRpc(single, { bundling });
+    using connection = connectRpc(single, { deferBundle: systemPlatform.clock.defer });
     await ask(connection, puts(["first"]));
     const sizes = [1, 1, 20_000, 1, 9000, 9000, 9000, 1, 16_340, 1];
     const revisions = await Promise.all(
