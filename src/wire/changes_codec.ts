@@ -38,11 +38,11 @@ export interface ChangesQuery extends KeyRange {
   readonly only: "put" | "delete" | null;
   /** Whether each change includes the version that it replaced. */
   readonly previous: boolean;
-  /** Adds lease aliases and allows a start at the compacted revision. Known from the feature level `etcd` on. */
+  /** Adds lease aliases and allows a start at the compacted revision. */
   readonly extended?: boolean;
-  /** Adds the authors. Only builds that know the feature level `authors` accept it. */
+  /** Adds the authors. */
   readonly authors?: boolean;
-  /** Adds the annotations. Only builds that know the feature level `annotations` accept it. */
+  /** Adds the annotations. */
   readonly annotations?: boolean;
 }
 

@@ -38,8 +38,7 @@ export interface CommandDefinition<T = unknown> {
   readonly action: string;
   /** A follower rejects an entry if and only if a body is malformed. Never change the bytes that a body accepts. */
   readonly body: Codec<T>;
-  /** Set if only the space `default` accepts the command: the reason given in another space, and below the level. */
-  readonly defaultSpaceOnly?: string;
+  readonly isDefaultSpaceOnly?: true;
   /** If only the leader may issue this form of the command, the action for the error. Otherwise null. */
   leaderAction?(command: T): string | null;
   /** Checks the limits, both when the command is written and when it is received. Returns null if it is valid. */
@@ -123,7 +122,7 @@ export const commandTable = {
     sender: "root",
     action: "change users and roles",
     body: rulesChanges,
-    defaultSpaceOnly: "raise the feature level first with POST /v1/level",
+    isDefaultSpaceOnly: true,
     validate: (changes, { checkRules }) => checkRules?.(changes) ?? null,
   }),
   as: { number: 18, level: featureLevels.users, sender: "proposer" },
@@ -134,7 +133,7 @@ export const commandTable = {
     sender: "root",
     action: "change spaces",
     body: spaceChange,
-    defaultSpaceOnly: "raise the default space's feature level first with POST /v1/level",
+    isDefaultSpaceOnly: true,
   }),
   within: { number: 20, level: featureLevels.spaces, sender: "proposer" },
   /** Changes cluster records, atomically. */
@@ -144,7 +143,7 @@ export const commandTable = {
     sender: "root",
     action: "change cluster records",
     body: recordChanges,
-    defaultSpaceOnly: `the cluster has not agreed on feature level ${featureLevels.records}`,
+    isDefaultSpaceOnly: true,
   }),
   /** Dates the revisions after it. */
   time: define({
@@ -229,15 +228,14 @@ export function validateDefined(
   body: Uint8Array,
   limits: CommandLimits,
 ): ValidationFailure | null {
-  const { action, defaultSpaceOnly } = definition;
+  const { action, isDefaultSpaceOnly } = definition;
   const command = decode(definition.body, body);
   const leaderAction = definition.sender === "leader" ? action : (definition.leaderAction?.(command) ?? null);
   if (leaderAction !== null)
     return validationFailure("INVALID_REQUEST", `Cannot ${leaderAction}: only the leader may issue this command`);
-  const belowLevel = validateLevel(action, definition.level, limits);
-  if (defaultSpaceOnly !== undefined && (belowLevel !== null || limits.isOtherSpace === true))
-    return validationFailure("INVALID_REQUEST", `Cannot ${action}: ${defaultSpaceOnly}`);
-  return belowLevel ?? definition.validate?.(command, limits) ?? null;
+  if (isDefaultSpaceOnly === true && limits.isOtherSpace === true)
+    return validationFailure("INVALID_REQUEST", `Cannot ${action}: only the space default accepts this command`);
+  return validateLevel(action, definition.level, limits) ?? definition.validate?.(command, limits) ?? null;
 }
 
 /** Whether the leader generated this valid command itself. Such commands are not subject to authorization. */

@@ -1,7 +1,4 @@
-/**
- * The authors of revisions, and the queries that list the history with them, newest first. All of them require the
- * feature level `authors`, unless the node that is asked serves them itself.
- */
+/** The authors of revisions, and the queries that list the history with them, newest first. */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { bool, codec, fields, list, orNull, repeated, u32, u53, type ValueOf } from "../lib/codec.ts";

@@ -13,22 +13,17 @@ import {
   type ValidationFailure,
   validateBoundLength,
   validateKeyLength,
-  validateLevel,
   validationFailure,
   validateValueLength,
 } from "./limits.ts";
 import { validateTtl } from "./lease_codec.ts";
-import { featureLevels } from "./level.ts";
 import { readOnce } from "./once_codec.ts";
 import { decodeQuery, validateQuery } from "./query_codec.ts";
-import { comparesRanges, decodeTxn, validateTxn } from "./txn_codec.ts";
+import { decodeTxn, validateTxn } from "./txn_codec.ts";
 
 /** The first byte of the payload of a `commands` entry. */
 export const payloadVersion = 1;
-/**
- * The first byte if a stamp follows: the access policy revision that authorized the commands. Requires the feature
- * level `users` ({@link featureLevels}).
- */
+/** The first byte if a stamp follows: the access policy revision that authorized the commands. */
 export const stampedPayloadVersion = 16;
 const stampBytes = 8;
 
@@ -80,7 +75,7 @@ function validateCommand(
   enclosing: NestingContext,
   limits: CommandLimits,
 ): ValidationFailure | null {
-  const invalid = cursor.annotation === null ? null : validateAnnotation(cursor.annotation, limits);
+  const invalid = cursor.annotation === null ? null : validateAnnotation(cursor.annotation);
   if (invalid !== null) return invalid;
   switch (cursor.kind) {
     case "put":
@@ -104,10 +99,8 @@ function validateCommand(
   }
 }
 
-function validateAnnotation({ message }: Annotation, limits: CommandLimits): ValidationFailure | null {
-  return (
-    (message === "" ? null : validateMessage(message)) ?? validateLevel("write", featureLevels.annotations, limits)
-  );
+function validateAnnotation({ message }: Annotation): ValidationFailure | null {
+  return message === "" ? null : validateMessage(message);
 }
 
 /** Validates one of the commands that a transaction can hold. */
@@ -132,24 +125,12 @@ export function validateOperation(cursor: CommandCursor, limits: CommandLimits):
 }
 
 function validateTxnBody(body: Uint8Array, limits: CommandLimits): ValidationFailure | null {
-  const txn = decodeTxn(body);
-  const { level = 0 } = limits;
-  if (level < featureLevels.ranges && comparesRanges(txn))
-    return validationFailure(
-      "UPGRADE_NEEDED",
-      "Cannot compare ranges: the cluster has not agreed on the required feature level",
-    );
-  const failure = validateTxn(txn, (operation) => validateOperation(operation, limits), limits.txnOperationsMax);
-  if (failure !== null || level >= featureLevels.etcd || limits.txnOperationsMax === undefined) return failure;
-  // Compatibility (0.1.0): nodes know only the default limit.
-  return validateTxn(txn, () => null) === null ? null : validateLevel("write", featureLevels.etcd, limits);
+  return validateTxn(decodeTxn(body), (operation) => validateOperation(operation, limits), limits.txnOperationsMax);
 }
 
 /** Validates a request with an id, and its commands. */
 function validateOnce(body: Uint8Array, inside: NestingContext, limits: CommandLimits): ValidationFailure | null {
-  const { origin, commands } = readOnce(body);
-  const belowLevel = origin === undefined ? null : validateLevel("write", featureLevels.origins, limits);
-  const check = belowLevel ?? validateNested(inside, commands, limits);
+  const check = validateNested(inside, readOnce(body).commands, limits);
   return check.ok ? null : check;
 }
 

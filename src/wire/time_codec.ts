@@ -1,6 +1,6 @@
 /**
- * The encoding of the leader's clock, and of the responses that map between times and revisions. All of them require
- * the feature level `time`. A time is a whole number of seconds since 1970.
+ * The encoding of the leader's clock, and of the responses that map between times and revisions. A time is
+ * a whole number of seconds since 1970.
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";

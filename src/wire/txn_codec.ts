@@ -202,11 +202,6 @@ function checkOperation(operation: CommandCursor): void {
   if (operation.ttlMs > 0) throw new CorruptError("a lease that is granted inside a transaction");
 }
 
-/** Whether the transaction compares ranges, which all members must support first. See `featureLevels` in level.ts. */
-export function comparesRanges({ compare }: Pick<Txn, "compare">): boolean {
-  return compare.some(({ end }) => end !== undefined);
-}
-
 /** Validates a whole transaction, with `validateOperation` for each operation. Returns null if it is valid. */
 export function validateTxn(
   txn: Txn,

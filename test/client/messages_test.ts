@@ -1,7 +1,6 @@
-/** The messages of revisions through the library and HTTP: on any node, in any space, and below their feature level. */
+/** The messages of revisions through the library and HTTP: on any node and in any space. */
 import { expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
-import { featureLevels } from "../../src/wire/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -31,36 +30,6 @@ test("every write of keys records its message, which the history and a watch sho
     await watch.return();
     const { versions } = await client.history("b", { times: true });
     expect(versions.map(({ message }) => message)).toEqual(["txn", "update", undefined]);
-  }));
-
-test("below its feature level a message fails alone, writes nothing and does not raise the level", () =>
-  inVirtualTime({ level: 0 }, async ({ client, cluster }) => {
-    await client.admin.raiseLevel(featureLevels.annotations - 1);
-    const writes = [client.put("a", "1"), rejection(client.put("b", "1", { message: "why" })), client.put("c", "1")];
-    const [, error] = await Promise.all(writes);
-    expect(error).toMatchObject({ name: "NotAppliedError", code: "UPGRADE_NEEDED" });
-    expect(error.message).toEndWith("needs feature level 9, but the cluster is at level 8");
-    expect(error.hint).toContain("proa cluster upgrade");
-    expect((await client.range({ prefix: "" })).items.map(({ keyText }) => keyText)).toEqual(["a", "c"]);
-    expect(cluster.nodes.map(({ node }) => node.view(0).level)).toEqual([8, 8, 8]);
-    await client.admin.raiseLevel();
-    await client.put("b", "1", { message: "why" });
-    expect(await messagesOf(client, "b")).toEqual(["why"]);
-  }));
-
-test("a follower that has not applied the feature level catches up, and accepts a message", () =>
-  inVirtualTime({ level: 0 }, async ({ client, cluster, follower }) => {
-    await client.admin.raiseLevel(featureLevels.annotations - 1);
-    await cluster.caughtUp();
-    using viaFollower = connect({ endpoints: [follower.endpoint], timeoutMs: 20_000 });
-    cluster.cut(cluster.ids.map((id) => ({ from: id, to: follower.id })));
-    await client.admin.raiseLevel();
-    expect(follower.node.view(0).level).toBe(8);
-    const put = cluster.fetch(follower.id, "/v1/kv/k?message=why", { method: "PUT", body: "v" });
-    await cluster.world.sleep(20);
-    cluster.heal();
-    expect((await put).status).toBe(200);
-    expect(await messagesOf(viaFollower)).toEqual(["why"]);
   }));
 
 test("each route that writes keys takes a message, and only a reader of the key sees it", () =>

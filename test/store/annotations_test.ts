@@ -125,14 +125,13 @@ test("the last write of a key is its live version, or a delete that is not compa
   expect(["gone", "never"].map((key) => lastWriteOf(store, key).modRevision)).toEqual([0, 0]);
 });
 
-test("a request may annotate only whole writes, within the limit and at the feature level", () => {
-  const check = (command, level = wire.supportedLevel) =>
-    wire.validateCommands(encodeCommands([command]), { ...wire.defaultCommandLimits, level }).code ?? "ok";
+test("a request may annotate only whole writes, within the limit", () => {
+  const check = (command) => wire.validateCommands(encodeCommands([command]), wire.defaultCommandLimits).code ?? "ok";
   const write = put("k", "v");
   expect(check(saying("é".repeat(256), write))).toBe("ok");
   expect(check(saying(`${"é".repeat(256)}!`, write))).toBe("TOO_LARGE");
   for (const command of [write, del("k"), delRange("a", "b"), txn(write)])
-    expect(check(saying("", command, true), wire.featureLevels.annotations - 1)).toBe("UPGRADE_NEEDED");
+    expect(check(saying("", command, true))).toBe("ok");
   const inTxn = { compare: [], then: encodeCommands([saying("inner", write)]), else: new Uint8Array() };
   const truncated = encodeCommands([saying("longer than the command", del("k"))]);
   truncated[5] = 4;

@@ -104,12 +104,6 @@ test("a range comparison must hold for every key, and treats an empty range as a
   expect(holds("a", "b", "value", "=", "x")).toBe(true);
 });
 
-test("a range comparison is rejected until the cluster supports it", () => {
-  const commands = encodeCommands([txn({ compare: [{ ...comparison("version", "=", 0), end: null }] })]);
-  expect(validateCommands(commands, defaultCommandLimits)).toMatchObject({ ok: false, code: "UPGRADE_NEEDED" });
-  expect(validateCommands(commands, { ...defaultCommandLimits, level: 3 })).toEqual({ ok: true, count: 1 });
-});
-
 test("responses beyond a transaction's total size limit are omitted", () => {
   const store = new Store();
   applyOne(store, put("k", new Uint8Array(1024 * 1024)));
