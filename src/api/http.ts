@@ -47,6 +47,3 @@ export const contentTypes = {
   prometheus: "text/plain; version=0.0.4; charset=utf-8",
   openMetrics: "application/openmetrics-text; version=1.0.0; charset=utf-8",
 };
-
-/** The new feature level, in the response to a request that has raised it. The request itself may have failed afterwards. */
-export const levelRaisedHeader = "x-proa-level-raised";

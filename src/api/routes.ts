@@ -86,7 +86,7 @@ export const spaceRoutes = {
     example: '{"id":"7f3a"}',
     body: "fileTask",
     response: "fileTaskResult",
-    errors: [409, 413, 503, 504],
+    errors: [413, 503, 504],
   },
   "GET /v1/digest": {
     summary: "Hash one page of the keys and values on this node, to compare it with other replicas",

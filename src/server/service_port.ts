@@ -24,8 +24,6 @@ import { checkClient, checkRevocation, type ServiceTls, tlsHeader } from "../ser
 import { BackupScheduler } from "../service/backup/scheduler.ts";
 import { deny } from "../service/call.ts";
 import { EventStreams } from "../service/cluster/event_streams.ts";
-import { levelRaisedHeader } from "../api/http.ts";
-import type { Caller } from "../service/access/caller.ts";
 import { NodeSurveys } from "../service/cluster/node_survey.ts";
 import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
 import type { ServiceContext } from "../service/context.ts";
@@ -267,7 +265,6 @@ const identifyMsMin = 1000;
 /** What is known about a request once it is routed: the path of its route, as the label of its metrics, and its client. */
 interface RouteLabel {
   route: string | null;
-  caller?: Caller;
 }
 
 interface RequestEnvironment {
@@ -288,8 +285,6 @@ async function serve(
   const { status, headers, body } = await handleRequest(environment, matched, request, upgrade);
   environment.context.requests.addHttp({ route: matched.route, method: request.method, code: status });
   const allHeaders: Record<string, string> = { ...headers, ...environment.originCheck.headersFor(request.headers) };
-  const raisedLevel = matched.caller?.raisedLevel ?? null;
-  if (raisedLevel !== null) allHeaders[levelRaisedHeader] = String(raisedLevel);
   const advertisesTls = environment.tls !== null && !request.client.isEncrypted;
   return new ServerResponse(body, {
     status,
@@ -324,7 +319,7 @@ async function handleRequest(
     const inSpace = spaceTargetOf(target.path);
     const route = routeOf(routes, target.path, inSpace);
     matched.route = route === undefined ? null : inSpace === null ? route.path : pathInSpaces(route.path);
-    const caller = (matched.caller = context.access.callerOf(request));
+    const caller = context.access.callerOf(request);
     const label = `${request.method} ${matched.route ?? "other"}`;
     const forwardedTo = forwardTargetOf(request.headers);
     using memory = context.memory.open(new ClientWork(caller, request.client));

@@ -13,7 +13,6 @@ import { type Call, type Check, confirmPolicy, deny, ensureAllowed } from "./cal
 import { rejectionError } from "./errors.ts";
 import type { AccessRequirement } from "../api/route_definition.ts";
 import type { ApiRequest } from "../api/build_request.ts";
-import { levelRaisedHeader } from "../api/http.ts";
 import { resultOf } from "./routing/peer_http.ts";
 
 export interface OperationDefinition<Input, Output> {
@@ -76,8 +75,6 @@ async function route<Input, Output>(
   }
   const { rules } = access;
   const response = await router.forward({ ...forward(input), action, group, caller, deadline, forwardedTo });
-  const raised = response.headers[levelRaisedHeader];
-  if (raised !== undefined) caller.raisedLevel = Number(raised);
   // The other node rejects the delegation token if it has applied a new secret before this node.
   if (response.error?.code === "UNAUTHORIZED") {
     await access.catchUp();

@@ -127,9 +127,9 @@ test("the first state of a mirror, a view and an observer includes all writes be
     expect((await leaders.next()).value?.value).toBe("v");
   }));
 
-test("writes between watches keep their order, and raise no feature level", () =>
-  inVirtualTime({ level: 0 }, async (scene) => {
-    const { client, leader } = scene;
+test("writes between watches keep their order", () =>
+  inVirtualTime(async (scene) => {
+    const { client } = scene;
     await delayReads(scene, Infinity);
     const puts = [0, 1, 2, 3].map((number) => {
       const changes = client.watch({ key: "k" });
@@ -138,7 +138,6 @@ test("writes between watches keep their order, and raise no feature level", () =
       return put;
     });
     expect((await Promise.all(puts)).map(({ revision }) => revision)).toEqual([2, 3, 4, 5]);
-    expect(leader.node.view(0).level).toBe(0);
   }));
 
 test("a watch that starts promptly or is stopped adds no log entry", () =>

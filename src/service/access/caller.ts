@@ -69,8 +69,6 @@ export class Caller {
    * The policy under which the credentials were checked, or null. A wrong password stays wrong under the same policy.
    */
   checkedBy: Rules | null = null;
-  /** The feature level that a request of this client has raised the cluster to. An HTTP response reports it. */
-  raisedLevel: number | null = null;
 
   constructor(
     /** Its IP address. */

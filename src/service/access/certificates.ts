@@ -5,9 +5,8 @@ import { parseHost } from "../../lib/hosts.ts";
 import { isoText } from "../../lib/moment.ts";
 import { expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { parseSerial } from "../../net/tls/serial_number.ts";
-import { featureLevels, readResult, type RecordChange } from "../../wire/mod.ts";
+import { readResult, type RecordChange } from "../../wire/mod.ts";
 import { type Call, submit } from "../call.ts";
-import { agreeOnLevel } from "../cluster/level.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
 import type { ServiceContext } from "../context.ts";
 import type { Records } from "../join/join_records.ts";
@@ -155,7 +154,6 @@ const storeRevoked = operation<StoredCertificate, Certificate>({
   async run(call, certificate) {
     const { context } = call;
     rejectLockout(call, certificate);
-    await agreeOnLevel(call, featureLevels.revocation);
     const { records } = context.node;
     const revoked = { ...certificate, revokedAt: certificate.revokedAt ?? context.platform.wallTime() };
     const commands = revocationCommands(revocationChanges(context, records, revoked));

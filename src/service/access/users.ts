@@ -6,7 +6,6 @@ import { decodeStart } from "../../lib/codec.ts";
 import { type Hint, invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
-  featureLevels,
   readResult,
   type Right,
   type RulesChange,
@@ -18,7 +17,6 @@ import {
   isStorableName,
 } from "../../wire/mod.ts";
 import { type Call, catchUp, deny, submit } from "../call.ts";
-import { agreeOnLevel } from "../cluster/level.ts";
 import { statusOfMembers } from "../cluster/member_statuses.ts";
 import { operation } from "../operation.ts";
 import { wrongPassword } from "./access_errors.ts";
@@ -86,7 +84,6 @@ export const signIn = operation<
 async function change(call: Call, changes: readonly RulesChange[]): Promise<CommandResult> {
   for (const each of changes) checkExactNames(each);
   const body = written(writeRules, changes);
-  await agreeOnLevel(call, featureLevels.users);
   const batch = { kind: "write", consistency: "linearizable", count: 1, body } as const;
   return submit(call, batch, (reader) => {
     const result = readResult(reader);

@@ -21,15 +21,8 @@ import {
 } from "./schedule.ts";
 import type { ServiceContext } from "../context.ts";
 import { parseRecipients } from "./encryption.ts";
-import { featureLevels, type RecordChange } from "../../wire/mod.ts";
-import { agreeOnLevel } from "../cluster/level.ts";
-import {
-  clusterSettings,
-  levelOfSettings,
-  mapSettings,
-  settingsJson,
-  type SettingValues,
-} from "../../lib/cluster_settings.ts";
+import type { RecordChange } from "../../wire/mod.ts";
+import { clusterSettings, mapSettings, settingsJson, type SettingValues } from "../../lib/cluster_settings.ts";
 
 const action = "change settings";
 const invalid = invalidRequestTo(action, proa`cluster set --help`);
@@ -99,12 +92,8 @@ export const changeBackupSettings = operation<SettingValues>({
       const isEncrypted = recipients !== undefined && recipients !== "none";
       if (isEncrypted || (recipients === "none" && records.get(recipientsRecord) !== null))
         changes.push({ name: recipientsRecord, value: isEncrypted ? recipients : null });
-      // The choice alone is no reason to raise the feature level.
-      const hasRecords = changes.length > 0 || call.context.node.view(groupZero).level >= featureLevels.records;
-      if (recipients === "none" && hasRecords && !isEncryptionDeclined(records))
+      if (recipients === "none" && !isEncryptionDeclined(records))
         changes.push({ name: declinedRecord, value: "true" });
-      const level = levelOfSettings({ ...settingsOfSchedule(next), ...settings });
-      if (level > 0) await agreeOnLevel(call, level);
       if (changes.length === 0 || (await changeRecords(call, changes))) return;
     }
   },

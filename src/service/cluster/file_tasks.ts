@@ -11,12 +11,11 @@ import type { NodeId } from "../../raft/mod.ts";
 import { memberIds } from "../../api/cluster_view.ts";
 import { catchInternalErrors } from "../../net/http/failure_boundary.ts";
 import { randomHex } from "../../runtime/platform.ts";
-import { featureLevels, readResult, writeEvict } from "../../wire/mod.ts";
+import { readResult, writeEvict } from "../../wire/mod.ts";
 import { awaitApplied, type Call, remainingMs, submitHere } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { operation, requireLeader } from "../operation.ts";
-import { agreeOnLevel } from "./level.ts";
 
 type FileTask = Json<"fileTask">;
 type TaskResult = Json<"fileTaskResult">;
@@ -98,7 +97,6 @@ const eraseEverywhere = operation<string, TaskResult>({
     const { node, group } = call.context;
     requireLeader(call);
     if (!node.integrity.hasErasure(group, id)) {
-      await agreeOnLevel(call, featureLevels.eviction);
       await awaitApplied(call);
       // The stored response of a transaction holds the values that it has read.
       await submitHere(call, written(writeEvict, node.lastStoredResponse(group)), readResult);

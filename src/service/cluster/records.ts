@@ -2,9 +2,8 @@
 import { written } from "../../lib/byte_writer.ts";
 import { proa, ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
-import { featureLevels, readResult, type RecordChange, writeRecordChanges } from "../../wire/mod.ts";
+import { readResult, type RecordChange, writeRecordChanges } from "../../wire/mod.ts";
 import { type Call, catchUp, inDefaultSpace, submit } from "../call.ts";
-import { agreeOnLevel } from "./level.ts";
 
 /** The records, including every change that was acknowledged before the call. */
 export async function newestRecords(call: Call): Promise<NodeService["records"]> {
@@ -15,7 +14,6 @@ export async function newestRecords(call: Call): Promise<NodeService["records"]>
 /** Applies `changes` atomically. Returns false if a condition fails. Throws TOO_LARGE if the records are full. */
 export async function changeRecords(call: Call, changes: readonly RecordChange[]): Promise<boolean> {
   const body = written(writeRecordChanges, changes);
-  await agreeOnLevel(call, featureLevels.records);
   const batch = { kind: "write", consistency: "linearizable", count: 1, body } as const;
   const { status } = await submit(inDefaultSpace(call), batch, readResult);
   if (status === "ok") return true;

@@ -2,12 +2,10 @@
 import { settingsJson, type SettingValues } from "../../lib/cluster_settings.ts";
 import { invalidRequest } from "../../lib/errors.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
-import { featureLevels } from "../../wire/mod.ts";
 import type { Call } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
-import { agreeOnLevel } from "./level.ts";
-import { changeRecords, newestRecords } from "./records.ts";
+import { changeRecords } from "./records.ts";
 
 /** Holds the setting in seconds. Absent while the setting is off. */
 const settingRecord = "spares/replace_voter_after";
@@ -37,9 +35,6 @@ export const changeSpareSetting = operation<number>({
         "replace_voter_after applies to the whole cluster, not to one space",
         "add --space default",
       );
-    // Turning off a setting that is off must not raise the feature level.
-    if (seconds === 0 && replaceVoterAfterMs(await newestRecords(call)) === null) return;
-    await agreeOnLevel(call, featureLevels.spares);
     await changeRecords(call, [{ name: settingRecord, value: seconds === 0 ? null : String(seconds) }]);
   },
 });

@@ -8,8 +8,7 @@ import { operation } from "../operation.ts";
 import { catchUp, afterChange, awaitApplied, type Call } from "../call.ts";
 import type { Json } from "../../api/types.ts";
 import { newestRecords, changeRecords } from "../cluster/records.ts";
-import { agreeOnLevel } from "../cluster/level.ts";
-import { featureLevels, type RecordChange } from "../../wire/mod.ts";
+import type { RecordChange } from "../../wire/mod.ts";
 import {
   type Rotation,
   rotationRecord,
@@ -56,7 +55,6 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
       const records = await newestRecords(call);
       const current = authorityToRotate(node);
       if (replace !== fingerprintOf((current.previous ?? current).cert)) return caStatus(call.context);
-      await agreeOnLevel(call, featureLevels.rotation);
       const rotation: Rotation = { endsAt: platform.wallTime() + overlapMs, isForced };
       const ifRevision = records.get(rotationRecord)?.revision ?? 0;
       const changes: RecordChange[] = [{ name: rotationRecord, value: JSON.stringify(rotation), ifRevision }];

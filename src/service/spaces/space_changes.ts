@@ -8,7 +8,6 @@ import {
   type CommandResult,
   createdSpace,
   defaultSpace,
-  featureLevels,
   readResult,
   type Space,
   type SpaceChange,
@@ -17,7 +16,6 @@ import {
 } from "../../wire/mod.ts";
 import { spacesEvent } from "../access/audit_events.ts";
 import { awaitApplied, type Call, catchUp, submit, afterChange } from "../call.ts";
-import { agreeOnLevel } from "../cluster/level.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { awaitRemoval, surveyReplicas } from "./removal_check.ts";
@@ -36,7 +34,6 @@ export async function createSpace(call: Call, name: string, options: SpaceOption
   const reject = (reason: string, hint?: Hint): ProaError =>
     invalidRequest(`create the space ${JSON.stringify(withoutCredentials(name).slice(0, 64))}`, reason, hint);
   if (!isSpaceName(name)) throw reject(spaceNameError(name));
-  await agreeOnLevel(call, featureLevels.spaces);
   const all = await votersOfDefault(call);
   const voters = checkedVoters(call, options.voters ?? null, reject);
   const result = await change(call, name, {

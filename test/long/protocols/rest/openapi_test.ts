@@ -24,10 +24,10 @@ const callOf = (operation: string): string => operation.replaceAll(/\{(\w+)\}/g,
 
 /** Collects the responses of all tests of this file. The last test compares them with the document. */
 let api: DescribedApi;
-const withJoiner = { level: 0, joiners: 1 } as const;
+const withJoiner = { joiners: 1 } as const;
 
 test("a single node gives the documented statuses", () =>
-  withSingleNode({ level: 0 }, async (single) => askOne((api = new DescribedApi(await documentOf(single))), single)));
+  withSingleNode(async (single) => askOne((api = new DescribedApi(await documentOf(single))), single)));
 test("the join routes give the documented statuses", () => withSingleNode((single) => askJoin(api, single)));
 test("a history with authors has the documented fields", () => withSingleNode((single) => askAuthors(api, single)));
 test("maintenance gives the documented statuses", () => inVirtualTime((scene) => askMaintenance(api, scene)));
@@ -35,6 +35,11 @@ test("scrubs and erasures give the documented statuses", () =>
   inVirtualTime({ nodes: 5 }, (scene) => askFileTasks(api, scene)));
 test("an alarm gives the documented statuses", () => askDuringAlarm(api));
 test("three nodes give the documented statuses", () => inVirtualTime(withJoiner, (scene) => askThree(api, scene)));
+test("a cluster below the floor level gives the documented statuses", () =>
+  inVirtualTime({ level: 0 }, async ({ cluster, leader, follower, other }) => {
+    for (const { id } of [follower, other]) await cluster.setHandlers(id, null);
+    expect((await api.ask(leader.url, "POST /v1/level", json({ level: 9 }))).status).toBe(409);
+  }));
 test("a minority gives the documented statuses", () =>
   inVirtualTime(withJoiner, ({ cluster }) => askWithoutMajority(api, cluster)));
 
@@ -49,12 +54,14 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   const errorFacts = /\.error\.(?:attempts|permission)/;
   // An erasure has no pass. Its outcome is unknown only if the quorum is lost between its read and its write.
   const erasure = /POST \/v1\/erase (?:200: \$\.nodes\[\]\.(?:pass|age_ms|bypasses_cache)|never answered 504)/;
+  // The same holds for a raise of the level.
+  const level = /POST \/v1\/level never answered 504/;
   // These nodes were not recovered, their disks and memory have room, and their scrubs bypass the cache. Other tests cover that.
   const incidents =
     /\.(?:recovered_from|refill|history_suffices|deletion_suffices|disk_full|reads_cache|open_percent|unconfirmed)$/;
   // No disk stalls here, and no voter is exchanged. test/server/health and members_test.ts cover that.
   const exchanges = /\.(?:stalled_disks|spares|moving_spaces|unmoved_spaces)$|POST \/v1\/members 200: \$\.removed$/;
-  const exempt = [elsewhere, errorFacts, erasure, incidents, exchanges];
+  const exempt = [elsewhere, errorFacts, erasure, level, incidents, exchanges];
   expect(api.unseen().filter((missing) => !exempt.some((each) => each.test(missing)))).toEqual([]);
 });
 
@@ -278,7 +285,6 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
   expect((await ask("GET /v1/watch?from=9999")).status).toBe(404);
   await ask("POST /v1/level", json({ level: 1 }));
   await ask("POST /v1/auth/expiries", json({ tokens: [{ id: "a", expires_at: 1 }] }));
-  expect((await ask("GET /v1/history?key=a&at=1h")).status).toBe(410);
   for (const age of ["1h", "none"]) {
     await ask("PATCH /v1/settings", json({ history_age: age }));
     await ask("GET /v1/settings");
@@ -292,6 +298,7 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
     [9999, 404],
   ] as const)
     expect((await ask("POST /v1/compact", json({ revision }))).status).toBe(status);
+  expect((await ask("GET /v1/history?key=a&at=1h")).status).toBe(410);
   for (const [query, status] of [
     ["start=a&limit=1&revision=3", 200],
     ["start=%FF", 200],
@@ -400,8 +407,6 @@ async function askThree(api: DescribedApi, { cluster, leader, follower, other: t
   await post("/v1/leader/transfer", { to: follower.id });
   const handlers = cluster.handlersOf(third.id);
   await cluster.setHandlers(third.id, null);
-  await post("/v1/level", { level: 1 }, 409);
-  await post("/v1/erase", {}, 409);
   await api.ask(follower.url, "GET /v1/nodes");
   await cluster.setHandlers(third.id, handlers);
   await askWhileBehind(api, await cluster.join(4));
@@ -443,7 +448,6 @@ const writes: readonly (readonly [call: string, init: Init])[] = [
   ["POST /v1/leases/7/keep-alive", {}],
   ["DELETE /v1/leases/7", {}],
   ["PATCH /v1/settings", json({ request_answers: 7 })],
-  ["POST /v1/level", json({ level: 1 })],
   ["POST /v1/compact", json({ revision: 2 })],
   ["POST /v1/members", json({ add: serverOf(4) })],
   ["POST /v1/leader/transfer", json({})],
