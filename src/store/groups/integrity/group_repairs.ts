@@ -14,7 +14,7 @@ import { crc32 } from "../../../lib/checksum.ts";
 import { displayKey } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
 import { isRepairable, type Millis, type NodeId } from "../../../raft/mod.ts";
-import { featureLevels, type CopyItem } from "../../../wire/mod.ts";
+import { type CopyItem } from "../../../wire/mod.ts";
 import type { Extent, LargeValues, StoredValue, ValueRepairs } from "../../mod.ts";
 import type { CopyFetcher, Fetched, FetchFailure } from "./copy_fetcher.ts";
 import { EntryRepairs } from "./entry_repairs.ts";
@@ -152,15 +152,9 @@ export class GroupRepairs implements ValueRepairs {
     return this.replica.isStopped ? undefined : this.replica.group.machine.store.files?.large;
   }
 
-  /** Compatibility (0.4.0): nodes know only the repair by a snapshot. */
-  private get canFetch(): boolean {
-    return this.ports.groups().zero.group.machine.store.level >= featureLevels.copies;
-  }
-
   private fetch(item: CopyItem, done: (fetched: Fetched) => void): void {
     this.hasFetched = true;
-    if (this.canFetch) this.fetcher.fetch(this.replica, item, done);
-    else done({ from: null, failure: "corrupt", corruptCopies: [] });
+    this.fetcher.fetch(this.replica, item, done);
   }
 
   private fetchValue(repair: ValueRepair): void {
@@ -173,9 +167,7 @@ export class GroupRepairs implements ValueRepairs {
       if (failure !== "compacted" || repair.waiters.some(({ waitsForPeers }) => waitsForPeers))
         this.markCorrupt(repair, failure);
       else this.releaseCompacted();
-      const needsSnapshot = !this.canFetch;
-      if (needsSnapshot) this.requestTransfer(large, problemOf(repair));
-      const isFinal = needsSnapshot || failure === "corrupt" || failure === "compacted" || large !== this.large;
+      const isFinal = failure === "corrupt" || failure === "compacted" || large !== this.large;
       this.fail(repair, { isFinal });
     });
   }
@@ -200,7 +192,7 @@ export class GroupRepairs implements ValueRepairs {
     const extent = large === this.large ? large.extentAt(value) : 0;
     if (extent === 0 || large.corrupt.has(extent)) return;
     large.setCorrupt(extent, { isMissing });
-    if (this.canFetch && large.corrupt.size <= retriedValuesMax) {
+    if (large.corrupt.size <= retriedValuesMax) {
       const { key, revision } = value;
       const fields = { space: spaceNameOf(this.replica, this.ports), key: displayKey(key), revision };
       const { logger } = this.ports;
