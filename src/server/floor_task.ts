@@ -3,9 +3,10 @@
  * of the state hash, so it rises through the log. Every node asks, because a leader of the previous release waits to be asked.
  */
 import { ProaError } from "../lib/errors.ts";
-import { awaitApplied, type Call } from "../service/call.ts";
-import { agreeOnLevel, membersBelow, membersThatRun } from "../service/cluster/level.ts";
-import { statusOfMembers } from "../service/cluster/member_statuses.ts";
+import { nodesWith } from "../lib/phrases.ts";
+import { awaitApplied } from "../service/call.ts";
+import { agreeOnLevel, membersBelow, membersThatRun, silentMembers } from "../service/cluster/level.ts";
+import { type MemberStatus, statusOfMembers } from "../service/cluster/member_statuses.ts";
 import { groupZero } from "../service/group.ts";
 import type { Node } from "../store/groups/mod.ts";
 import { floorLevel, previousRelease } from "../wire/mod.ts";
@@ -19,12 +20,12 @@ const surveyMs = 4000;
 
 /** Calls `exit` with the reason why this node must end. It would otherwise block all writes whenever it leads. */
 export function floorTask(node: Node, exit: (error: ProaError) => void): BackgroundTask {
+  const isDone = (): boolean => node.floorObstacle === null;
   let hasSeenLeader = false;
   return {
     failure: "writes wait for the feature level",
     intervalMs: 250,
     async run(call) {
-      const isDone = (): boolean => node.floorObstacle === null;
       if (isDone() || node.view(groupZero).leader === null) return isDone();
       // A node that is behind cannot tell the level of its cluster, which may have left an old member behind long ago.
       await awaitApplied(call);
@@ -37,24 +38,23 @@ export function floorTask(node: Node, exit: (error: ProaError) => void): Backgro
         await agreeOnLevel(call, floorLevel);
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
-        const refusal = await olderMemberError(call);
+        const members = await statusOfMembers({ ...call, deadline: call.context.clock.now() + surveyMs });
         if (isDone()) return true;
-        node.floorObstacle = `${awaitingFloor}. ${error.message}`;
-        if (refusal === null) throw error;
-        exit(refusal);
+        const [older, silent] = [membersBelow(floorLevel, members), silentMembers(members)];
+        const cause = silent.length > 0 ? `${nodesWith(silent, "does", "do")} not respond` : error.message;
+        node.floorObstacle = `${awaitingFloor}: ${cause}`;
+        if (older.length === 0) throw error.with({ message: node.floorObstacle });
+        exit(olderMemberError(node, older));
       }
       return true;
     },
   };
 }
 
-async function olderMemberError(call: Call): Promise<ProaError | null> {
-  const { node, clock } = call.context;
-  const older = membersBelow(floorLevel, await statusOfMembers({ ...call, deadline: clock.now() + surveyMs }));
-  if (older.length === 0) return null;
+function olderMemberError({ id }: Node, older: readonly MemberStatus[]): ProaError {
   return new ProaError(
     "UPGRADE_NEEDED",
-    `Node ${node.id} cannot run in this cluster: ${membersThatRun(older)} a release before ${previousRelease}`,
+    `Node ${id} cannot run in this cluster: ${membersThatRun(older)} a release before ${previousRelease}`,
     { hint: `upgrade every node to ${previousRelease} first, or stop all nodes and start them with this executable` },
   );
 }

@@ -72,7 +72,7 @@ describe("a cluster below the floor level", () => {
       await upgrade(scene, follower);
       await world.sleep(5000);
       const [a, b, c] = silent.map(({ id }) => id);
-      const reason = `the cluster has not reached feature level 9 yet. Cannot raise the feature level: nodes ${a}, ${b} and ${c} do not respond`;
+      const reason = `the cluster has not reached feature level 9 yet: nodes ${a}, ${b} and ${c} do not respond`;
       const readiness = await fetch(`${follower.url}/readyz`);
       expect([readiness.status, await readiness.text()]).toEqual([503, expect.stringContaining(reason)]);
       const { error } = await (await put(follower.url, {})).json();

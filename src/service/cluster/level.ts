@@ -3,7 +3,7 @@ import { requestOf } from "../../api/build_request.ts";
 import { written } from "../../lib/byte_writer.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { listText, nodesWith } from "../../lib/phrases.ts";
-import { quorumValue } from "../../raft/mod.ts";
+import { type NodeId, quorumValue } from "../../raft/mod.ts";
 import { floorLevel, readResult, supportedLevel, writeLevel } from "../../wire/mod.ts";
 import { auditChange } from "../access/audit.ts";
 import { awaitApplied, type Call, catchUp, inDefaultSpace, submitHere } from "../call.ts";
@@ -32,6 +32,11 @@ export async function agreeOnLevel(call: Call, requested: number): Promise<void>
 /** The members that have responded, and whose builds lack `level`. */
 export function membersBelow(level: number, members: readonly MemberStatus[]): readonly MemberStatus[] {
   return members.filter(({ status }) => status !== null && (status.level?.known ?? 0) < level);
+}
+
+/** The ids of the members that have not responded. */
+export function silentMembers(members: readonly MemberStatus[]): readonly NodeId[] {
+  return members.flatMap(({ id, status }) => (status === null ? [id] : []));
 }
 
 /** Names members with their versions, as the subject of a sentence with the verb "run". */
@@ -86,7 +91,7 @@ function checkMembers({ context: { node } }: Call, members: readonly MemberStatu
   const old = membersBelow(level, members);
   if (old.length > 0)
     throw refusal(`${membersThatRun(old)} an older build, which could not read the log from then on`, "upgrade", false);
-  const silent = members.flatMap(({ id, status }) => (status === null ? [id] : []));
+  const silent = silentMembers(members);
   const hasQuorum = quorumValue(node.status(groupZero).members, (id) => (silent.includes(id) ? 0 : 1)) === 1;
   if (silent.length === 0 || (level === floorLevel && hasQuorum)) return;
   throw refusal(`${nodesWith(silent, "does", "do")} not respond, and may run an older build`, "start", true);
