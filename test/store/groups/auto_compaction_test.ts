@@ -34,6 +34,7 @@ function firstCompaction(
     {
       propose: ({ commands }) => void targets.push(decodeCompact(commands.subarray(-8)).revision),
       wallTime: () => 0,
+      isAtFloor: () => false,
       logger,
     },
   );
@@ -68,6 +69,7 @@ test("history_age holds while the setting, the leader and its clock change, and 
     store,
     { ...defaultLimits, firstPageHoldMs: 0 },
     {
+      isAtFloor: () => false,
       wallTime: () => 1000 * (startSecond + second + aheadSeconds),
       propose({ commands }, done) {
         if (happens(random, 0.2)) return done({ kind: "notApplied", reason: "transferring", leader: null });

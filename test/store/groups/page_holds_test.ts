@@ -48,7 +48,7 @@ function kept(): { store: Store; holds: PageHolds; leader: Compactor; proposed: 
   const proposed: number[] = [];
   const propose = (): void => void proposed.push(store.revision);
   const limits = { ...defaultLimits, pageHoldMs: holdMs, firstPageHoldMs: 1000 };
-  const leader = new Compactor(store, limits, { propose, wallTime: () => 0 });
+  const leader = new Compactor(store, limits, { propose, wallTime: () => 0, isAtFloor: () => true });
   return { store, holds: leader.holds, leader, proposed };
 }
 
