@@ -1,5 +1,6 @@
 /** All deliberate bugs, each of which the simulator or a test must find. */
 import { annotationMutants } from "./annotations.ts";
+import { levelMutants } from "./levels.ts";
 import { answersMutants } from "./answers.ts";
 import { clientMutants } from "./clients.ts";
 import { certificateMutants } from "./certificates.ts";
@@ -64,6 +65,7 @@ export const mutants: readonly Mutant[] = [
   ...spareMutants,
   ...historyMutants,
   ...annotationMutants,
+  ...levelMutants,
   ...keyLeasesMutants,
   ...regressionMutants,
   ...wholeNodeMutants,
