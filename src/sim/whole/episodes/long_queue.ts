@@ -3,6 +3,7 @@
  * formed. Some waiters leave before that, and others while the lock passes down the queue.
  */
 import { asProaError, nullIfFailed, ProaError } from "../../../lib/errors.ts";
+import { simulation } from "../../../lib/simulation.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
 import { between, happens, pick } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
@@ -228,9 +229,12 @@ class Member implements Contender {
     return hasExpired;
   }
 
-  /** The library joins the queue again, and a call of etcd fails. `Mutex` notices the loss only at its turn. */
+  /**
+   * The library joins the queue again, and a call of etcd fails. `Mutex` notices the loss only at its turn. So does such
+   * a call in a queue that the store cannot order, because it then watches only its predecessor, as etcd does.
+   */
   private async checkLoss({ key }: FoundKey): Promise<void> {
-    if (this.kind === "Mutex") return;
+    if (this.kind === "Mutex" || (!this.isLibrary && simulation.orderedKeysMax !== Infinity)) return;
     const { queue } = this;
     const hasNoticed = (): boolean => this.hasReturned || (this.entry?.key ?? key) !== key;
     const isInTime = await queue.stage.cluster.until(hasNoticed, queue.reactionMs);
