@@ -120,10 +120,6 @@ async function load<T>(target: Signal<Loaded<T>>, request: Promise<api.ApiRespon
   const response = await request;
   if (started !== visit) return false;
   if (response.ok) target.value = { value: response.value, failure: null };
-  else {
-    // Compatibility (0.4.0): a node has no list of certificates.
-    const failure = response.status === 404 ? "This node's version cannot list them." : api.failureText(response);
-    target.value = { value: target.value.value, failure };
-  }
+  else target.value = { value: target.value.value, failure: api.failureText(response) };
   return response.ok;
 }

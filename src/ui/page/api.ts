@@ -14,7 +14,6 @@ import type { Examination } from "../../doctor/examination.ts";
 import { type ReportRoute, reportTimeoutMs } from "../../doctor/collect.ts";
 import type { RouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody, Json, QueryInput } from "../../api/types.ts";
-import { isUnknownToNode } from "../../lib/released_texts.ts";
 import { readServerEvents } from "../../api/server_events.ts";
 
 export type ApiResponse<T> = { readonly ok: true; readonly value: T } | Failure;
@@ -75,8 +74,6 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     const value = JSON.parse(text === "" ? "null" : text) as T & { readonly error?: Partial<Record<string, string>> };
     if (response.ok) return { ok: true, value };
     const { code = "", message = `The request failed: HTTP ${response.status}`, hint: given = "" } = value.error ?? {};
-    // Compatibility (0.6.0): a node rejects the parameter.
-    if (/[?&]message=/.test(path) && isUnknownToNode(new Error(message))) return messageUnsupported;
     // The page cannot follow the hint to read at a revision.
     const hint = code === "TIME_UNKNOWN" && value.error?.["revision"] !== undefined ? "" : given;
     const status = code === "UNREACHABLE" ? 0 : response.status;
@@ -110,14 +107,6 @@ const rejectedByProxy: Failure = {
   message: "The request is too large for the proxy",
   hint: "",
 };
-
-const messageUnsupported = {
-  ok: false,
-  status: 400,
-  code: "UPGRADE_NEEDED",
-  message: "Cannot record the message: the node runs proa 0.6.0 or older",
-  hint: "nothing was written; omit the message, or upgrade every node and then run: proa cluster upgrade",
-} as const;
 
 function areCurrent(credentials: Readonly<Record<string, string>>): boolean {
   return JSON.stringify(credentials) === JSON.stringify(sessionHeaders());

@@ -188,16 +188,8 @@ function GapRow({ gap, list }: { readonly gap: Gap; readonly list: ChangeList })
 
 function Failure({ failure, scope }: { readonly failure: api.RequestError; readonly scope: Scope }): JSX.Element {
   if (failure.code === "FORBIDDEN") return <Forbidden scope={scope} />;
-  // Compatibility (0.4.0): a node rejects the parameters of a range as invalid.
-  const mayBeOld = failure.code === "UPGRADE_NEEDED" || failure.code === "INVALID_REQUEST";
   return (
     <div class="inset">
-      {mayBeOld && (
-        <p>
-          A member may be too old: this view needs a version newer than 0.4.0.{" "}
-          <Link to={{ view: "keys", key: scope.key }}>Keys</Link> shows the history of one key on any version.
-        </p>
-      )}
       <ErrorNotice text={failure.message} />
     </div>
   );

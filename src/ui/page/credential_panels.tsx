@@ -5,14 +5,12 @@ import { remainingAccessHints } from "../../api/remaining_access.ts";
 import type { Json } from "../../api/types.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
 import { proa, type SuggestedCommand } from "../../lib/errors.ts";
-import { featureLevels } from "../../wire/level.ts";
 import { AccessList } from "./access_list.tsx";
 import { certificates, joinTokens, policy, policyStaleness, readCredentials } from "./access_state.ts";
 import * as api from "./api.ts";
 import { CommandLine, connectedText } from "./command_line.tsx";
 import { useFormFocus } from "./form.tsx";
 import { advertisedHosts, named } from "./hosts.ts";
-import { view } from "./state.ts";
 import { CancelButton, Submission, SubmissionError, SubmitButton } from "./submission.tsx";
 import { capitalize, dateTime } from "./texts.ts";
 import { displayName } from "./bytes.ts";
@@ -99,12 +97,9 @@ function certificateRevocation(
   onRevoked: (revoked: Json<"revokedCertificate">) => void,
 ): Revocation {
   const replacement = named(` Node ${node} replaces the certificate on its host, but exported copies stay revoked.`);
-  const levels = view.value?.nodes.flatMap(({ status }) => status?.level?.agreed ?? []) ?? [];
-  const raisesLevel = levels.length > 0 && Math.max(...levels) < featureLevels.revocation;
-  const rise = ` This raises the feature level to ${featureLevels.revocation}, after which older builds cannot run.`;
   return {
     subject: `the certificate ${serial}${name === null ? "" : ` of ${displayName(name)}`}`,
-    consequence: `Every node will reject the certificate and close its connections.${node === null ? "" : replacement}${raisesLevel ? rise : ""}`,
+    consequence: `Every node will reject the certificate and close its connections.${node === null ? "" : replacement}`,
     command: proa`cert revoke ${serial}`,
     async send() {
       const response = await api.call("POST /v1/certificates/revocations", { body: { serial: `0x${serial}` } });

@@ -9,7 +9,6 @@ export function counterAt(at: string | null): Counter {
   return async (range) => {
     if (hasFailed) return null;
     const response = await countReads(api.listKeys({ ...range, limit: 1 }, { at, count: true })); // a second query
-    // Compatibility (0.4.0): a node rejects or ignores the parameter.
     const count = response.ok ? (response.value.count ?? null) : null;
     hasFailed = count === null;
     return count;

@@ -1,6 +1,5 @@
 /** Finds keys by a part of their name. The node reads every key of the range, so a search is kept and continued. */
 import { percentDecode } from "../../lib/key_text.ts";
-import { isUnknownToNode } from "../../lib/released_texts.ts";
 import * as api from "./api.ts";
 import { type Bytes, fromUint8Array, prefixEnd, toUint8Array } from "./bytes.ts";
 import type { KeyItem } from "./shapes.ts";
@@ -65,11 +64,4 @@ export class KeySearch {
     this.revision ??= pastRevision ?? revision;
     this.pageCount++;
   }
-}
-
-/** The message of a failed search. */
-export function searchErrorText(failure: api.Failure): string {
-  // Compatibility (0.5.0): a node rejects the parameter.
-  const isTooOld = isUnknownToNode(new api.RequestError(failure));
-  return isTooOld ? "A search needs a node newer than version 0.5.0." : api.failureText(failure);
 }

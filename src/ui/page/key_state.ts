@@ -15,7 +15,7 @@ import {
   tallyOf,
 } from "./key_levels.ts";
 import { countingOnly, limitedTo, readableRanges } from "./key_ranges.ts";
-import { KeySearch, searchErrorText } from "./key_search.ts";
+import { KeySearch } from "./key_search.ts";
 import type { KeyItem, Permission } from "./shapes.ts";
 import { pastTime, searchText, selectedPrefix, space } from "./location.ts";
 import { countReads } from "./own_reads.ts";
@@ -226,7 +226,7 @@ function showSearch(shown: KeySearch): void {
   rows.value = found;
   total.value = { count: items.length, hasMore: next !== null };
   listedRevision.value = revision;
-  listError.value = failure && searchErrorText(failure);
+  listError.value = failure && api.failureText(failure);
   searchProgress.value = {
     step: isRunning ? "running" : failure !== null ? "failed" : next === null ? "done" : "paused",
     canRepeat: !isRunning && !isCheap(shown) && (isOld || failure !== null),

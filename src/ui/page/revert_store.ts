@@ -134,13 +134,7 @@ export class HttpRevertStore implements RevertStore {
       this.checkedLeases.clear();
       this.allLeases = null;
     }
-    // A revert would take this rejection for that of a large request, and would skip keys as too large.
-    if (code === "UPGRADE_NEEDED" && this.message !== undefined) throw new api.RequestError(response);
-    if (
-      code === "LEASE_NOT_FOUND" ||
-      (isLarge && (code === "TOO_LARGE" || code === "INVALID_REQUEST" || code === "UPGRADE_NEEDED"))
-    )
-      throw new NotAppliedError(code, message);
+    if (code === "LEASE_NOT_FOUND" || (isLarge && code === "TOO_LARGE")) throw new NotAppliedError(code, message);
     return api.orThrow(response);
   }
 

@@ -1,11 +1,8 @@
 /** Selects the time at which the keys are shown. */
 import type { JSX } from "preact";
 import { momentForms } from "../../lib/moment.ts";
-import { featureLevels } from "../../wire/level.ts";
 import { diagnosis } from "./diagnosis.ts";
-import { hostOf } from "./hosts.ts";
 import { navigate, pastTime, pastTimeError, timestampOf } from "./location.ts";
-import { latest } from "./state.ts";
 import { dateTime } from "./texts.ts";
 
 /** A duration becomes a timestamp, so that a reload or a link shows the same keys. */
@@ -41,16 +38,9 @@ export function TimeField(): JSX.Element {
 
 export function PastNotice(): JSX.Element | null {
   if (pastTime.value === null) return null;
-  const sample = latest.value;
-  const status = sample?.nodes.find(({ id }) => id === sample.asked)?.status;
-  const isTooOld = (status?.level?.known ?? Infinity) < featureLevels.time;
   return (
     <p class="row past">
-      <span>
-        {isTooOld
-          ? `${hostOf(sample?.asked ?? 0)} runs version ${status?.version}, which cannot read by time.`
-          : (pastTimeError.value ?? `Read-only: the keys as they were at ${shownTime()}.`)}
-      </span>
+      <span>{pastTimeError.value ?? `Read-only: the keys as they were at ${shownTime()}.`}</span>
       <button type="button" class="chip" onClick={() => navigate({ at: null })}>
         Show the current keys
       </button>
