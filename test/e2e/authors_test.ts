@@ -1,7 +1,5 @@
 /** The authors of changes in a secure cluster, and the listings of `proa kv history`. */
 import { expect, test } from "bun:test";
-import { commandsWith } from "../cli/in_process.ts";
-import { withSingleNode } from "../cluster/single_node.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
@@ -115,15 +113,3 @@ test(
     expect(await host.ok("proa kv history many/last --diff")).toContain("(no author)");
   }),
 );
-
-test("an empty listing by author names the feature level if that level records no authors", () =>
-  withSingleNode({ level: 0 }, async ({ client, endpoint }) => {
-    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
-    await client.put("app/a", "1");
-    for (const selection of ["app/a", "--prefix app/"])
-      expect(await proa(`proa kv history ${selection} --author root`)).toMatch(
-        /level 8.*proa cluster upgrade.*exit 5$/s,
-      );
-    await client.admin.raiseLevel(8);
-    expect(await proa("proa kv history app/a --author root")).toContain("authenticated user since feature level 8");
-  }));

@@ -7,7 +7,6 @@ import type { RequestOf } from "../index.ts";
 import { warn } from "../../output/output.ts";
 import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import { nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
-import { featureLevels } from "../../../src/wire/mod.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 
 export async function compact({ revision, erase, yes }: RequestOf<"cluster compact">, context: Context): Promise<void> {
@@ -16,9 +15,7 @@ export async function compact({ revision, erase, yes }: RequestOf<"cluster compa
   try {
     await confirmAtTerminal({ yes }, context.output, async () => {
       if (revision !== undefined && !erase) await checkRevision(revision, context);
-      const level = erase ? (await adminOf(context).status().catch(failAs("erase"))).level?.agreed : undefined;
-      if (level === undefined || level >= featureLevels.eviction) return question;
-      return `The erasure raises the feature level, after which nodes cannot run an older build. ${question}`;
+      return question;
     });
     if (erase) return await compactAndErase(revision, context);
     const result = await adminOf(context).compact(revision);
@@ -32,11 +29,6 @@ export async function compact({ revision, erase, yes }: RequestOf<"cluster compa
 /** A revision that is compacted already is no error here, so that an incomplete erasure can be repeated. */
 async function compactAndErase(revision: number | undefined, context: Context): Promise<void> {
   const admin = adminOf(context);
-  // A cluster that cannot erase must keep its history.
-  await admin.raiseLevel(featureLevels.eviction).catch((error: unknown) => {
-    if (error instanceof ProaError && error.code === "NO_SPACE") throw error; // only its message names the space
-    return failAs("erase")(error);
-  });
   const result = await admin.compact(revision).catch((error: unknown) => {
     if (!(error instanceof ProaError) || error.code !== "COMPACTED" || error.revision === undefined) throw error;
     return { revision: error.revision, compacted_revision: error.revision };

@@ -18,14 +18,13 @@ import { adminOf } from "../../client/admin.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
 import { recentScrubsText, unverifiedText } from "../../../src/api/scrub_text.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
-import { defaultSpace, featureLevels } from "../../../src/wire/mod.ts";
+import { defaultSpace } from "../../../src/wire/mod.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { memberList } from "../../parser/values.ts";
 import type { RequestOf } from "../index.ts";
 import { rotationCommand } from "../../../src/lib/rotation_advice.ts";
 import { rememberHosts, withKnownHosts } from "../../client/node_hosts.ts";
 import type { MemberAddresses } from "../../../src/lib/node_hosts.ts";
-import type { NodeReport } from "../../../src/api/node_status.ts";
 
 type Change = Json<"memberChangeResult">;
 
@@ -144,11 +143,11 @@ export async function remove(
 ): Promise<void> {
   const id = await adminOf(context).idOf(member);
   if (!plan) await confirmRemoval(() => adminOf(context).removeMember(id, { dryRun: true }), yes, context);
-  const isBeingUpgraded = hasOldLevel(await statusBeforeRemoval(context));
+  await rememberMemberHosts(context);
   const change = await adminOf(context).removeMember(id, { dryRun: plan });
   if (plan) showPlan(change, context);
   else printChange(context, change, `node ${id} removed permanently   ${changeText(change)}`);
-  warnIfUnverified(change, isBeingUpgraded, context);
+  warnIfUnverified(change, context);
 }
 
 export async function setVoters(
@@ -171,7 +170,7 @@ export async function setVoters(
       context,
     );
   if (!plan) await confirmRemoval(() => apply(true), yes, context);
-  const isBeingUpgraded = hasOldLevel(await statusBeforeRemoval(context));
+  await rememberMemberHosts(context);
   const change = await apply(plan);
   const removed = removedIn(change);
   const removal = removed.length === 0 ? "" : `   ${nodesText(removed)} removed permanently`;
@@ -180,7 +179,7 @@ export async function setVoters(
   // Scripts compare the whole output of a dry run, whose JSON has the field `removed`.
   if (plan && removed.length > 0 && stdoutIsTerminal())
     context.output.note(withKnownHosts(`${nodesText(removed)} would be removed permanently`, context));
-  warnIfUnverified(change, isBeingUpgraded, context);
+  warnIfUnverified(change, context);
   const { learners } = change.after;
   if (!plan && !change.changed && learners.length > 0)
     noteCommand(
@@ -207,7 +206,7 @@ async function confirmRemoval(planned: () => Promise<Change>, yes: boolean, cont
     const server = servers.find((each) => each.id === id);
     return `node ${id}${server === undefined ? "" : ` (${server.name ?? server.service})`}`;
   });
-  warnIfUnverified(change, false, context);
+  warnIfUnverified(change, context);
   await requireConfirmation(`Remove ${names.join(" and ")} permanently, leaving the voters ${after.voters.join(",")}?`);
 }
 
@@ -217,29 +216,19 @@ function removedIn({ before, after }: Change): readonly number[] {
 }
 
 /** Afterwards, no node knows the host of a removed member. */
-async function statusBeforeRemoval(context: Context): Promise<NodeReport> {
-  const status = await adminOf(context).status();
-  rememberHosts([status], context);
-  return status;
+async function rememberMemberHosts(context: Context): Promise<void> {
+  rememberHosts([await adminOf(context).status()], context);
 }
 
-/** Compatibility (0.4.0): a leader neither verifies the remaining members, nor reports that. */
-function hasOldLevel({ level }: NodeReport): boolean {
-  return (level?.agreed ?? Infinity) < featureLevels.copies;
-}
-
-function warnIfUnverified(change: Change, isBeingUpgraded: boolean, context: Context): void {
+function warnIfUnverified(change: Change, context: Context): void {
   const removed = removedIn(change);
   if (change.recent_scrubs !== undefined)
     context.output.note(withKnownHosts(recentScrubsText(change.recent_scrubs), context));
-  if (removed.length === 0 || (change.unverified === undefined && !isBeingUpgraded)) return;
-  const problem =
-    change.unverified === undefined
-      ? `below feature level ${featureLevels.copies}, the remaining nodes may not have been verified`
-      : unverifiedText(change.unverified);
+  if (removed.length === 0 || change.unverified === undefined) return;
+  const problem = unverifiedText(change.unverified);
   const risk = withKnownHosts(`${problem}, so ${nodesText(removed)} may have the only intact copy of a value`, context);
   // Another scrub would read the same cache.
-  if (change.unverified?.every(({ reads_cache }) => reads_cache === true) === true)
+  if (change.unverified.every(({ reads_cache }) => reads_cache === true))
     return context.output.note(`proa: warning: ${risk}; keep the removed data, or save a backup`);
   const advice = change.changed ? "keep the removed data until this command succeeds" : "first run";
   // JSON has the field `unverified`. With --quiet, nothing else would tell a script's author of the risk.

@@ -26,7 +26,6 @@ import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspe
 import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
 import { completePaths, onlyCa, readMaterial } from "../../../src/net/tls/files.ts";
 import { normalSerial } from "../../../src/net/tls/serial_number.ts";
-import { featureLevels } from "../../../src/wire/mod.ts";
 import { signedInUser } from "../../client/contexts.ts";
 import { givenCredentials } from "../../../src/client/contexts.ts";
 
@@ -48,7 +47,7 @@ export async function exportContext(request: ExportRequest, context: Context): P
   const { servers } = await admin.members().catch((error: unknown) => {
     throw withSystemdHint(error, context);
   });
-  const { cluster, level } = await admin.status();
+  const { cluster } = await admin.status();
   const name = [user && asContextName(user), context.globals.context ?? cluster].filter(Boolean).join("@");
   const addresses = publicEndpoints(
     servers.map(({ service }) => service),
@@ -64,9 +63,7 @@ export async function exportContext(request: ExportRequest, context: Context): P
       : credentialsFor({ ...request, user }, tls, context))),
   };
   await write(connection, request, context);
-  // An export must not raise the feature level, which would prevent a rollback.
-  const mayList = (level?.agreed ?? 0) >= featureLevels.records;
-  if (user !== undefined && connection.cert !== undefined && mayList) await addToList(connection.cert, context);
+  if (user !== undefined && connection.cert !== undefined) await addToList(connection.cert, context);
 }
 
 /** The certificate is valid without being listed, so a failure does not fail the export. */
@@ -75,7 +72,6 @@ async function addToList(certificate: string, context: Context): Promise<void> {
     await adminOf(context).addCertificate({ certificate });
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    if (error.reason === "unknown_route") return; // Compatibility (0.4.0): nodes have no list.
     const serial = normalSerial(parseCertificate(certificate, "the certificate").serialNumber);
     warn(`proa cert ls may not list the certificate ${serial}, so keep the file to revoke it: ${error.message}`);
   }

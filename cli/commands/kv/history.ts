@@ -1,5 +1,4 @@
 /** Implements `proa kv history`: selects the revisions, and prints the versions of a key, newest first. */
-import { adminOf } from "../../client/admin.ts";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
@@ -16,10 +15,9 @@ import { chosenRevision } from "./revision_at.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyHistory } from "../../../src/client/http/kv_requests.ts";
-import { type Hint, nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
+import { type Hint, proa, ProaError } from "../../../src/lib/errors.ts";
 import { momentText } from "../../../src/lib/moment.ts";
 import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
-import { featureLevels } from "../../../src/wire/mod.ts";
 import { messageText } from "./writers.ts";
 
 type Version = Json<"history">["versions"][number];
@@ -36,7 +34,7 @@ export async function history(typed: RequestOf<"kv history">, context: Context):
   const filters = await filtersOf(request, context);
   if (keyBytes !== null && !request.diff) return printVersions(keyBytes, request, filters, context);
   const { count, compactedRevision } = await printRevisions(request, filters, context);
-  if (count === 0) throw await emptyError(request, compactedRevision, context);
+  if (count === 0) throw emptyError(request, compactedRevision);
 }
 
 async function filtersOf(request: HistoryRequest, context: Context): Promise<HistoryFilters> {
@@ -73,7 +71,7 @@ async function printVersions(
     return { ...page, items: page.versions, next: page.below ?? null };
   });
   const { items: versions, revision, compacted_revision, more, below } = await joinPages(pages);
-  if (versions.length === 0) throw await emptyError(request, compacted_revision, context);
+  if (versions.length === 0) throw emptyError(request, compacted_revision);
   if (context.output.mode === "jsonl") return out(versions.map((version) => jsonLine(version)).join(""));
   context.output.result({ ...jsonBytes("key", key), revision, compacted_revision, versions, more, below }, () =>
     stdoutIsTerminal() ? historyTable(versions) : versions.map(historyLine).join(""),
@@ -85,7 +83,7 @@ async function printVersions(
 }
 
 /** An empty listing must not suggest that nothing was changed, if the changes are only compacted. */
-async function emptyError(request: HistoryRequest, compactedRevision: number, context: Context): Promise<ProaError> {
+function emptyError(request: HistoryRequest, compactedRevision: number): ProaError {
   const { key, prefix = "", keyEncoding: encoding, author, since, until, diff } = request;
   const isFiltered = (author ?? since ?? until) !== undefined;
   const isVersions = key !== undefined && !diff;
@@ -96,17 +94,8 @@ async function emptyError(request: HistoryRequest, compactedRevision: number, co
     `${subject} has no retained ${isVersions ? "versions" : "changes"}${isFiltered ? " that match" : ""}` +
     (isCompacted ? `; the changes up to revision ${compactedRevision} are compacted` : "");
   return new ProaError("NOT_FOUND", `Cannot show the history: ${reason}`, {
-    hint: (await levelHint(request, context)) ?? emptyHint(request, { compactedRevision, isCompacted, isFiltered }),
+    hint: emptyHint(request, { compactedRevision, isCompacted, isFiltered }),
   });
-}
-
-/** Null unless the request selects an author, and the feature level records none. */
-async function levelHint({ author }: HistoryRequest, context: Context): Promise<Hint | null> {
-  const status = author === undefined ? null : await adminOf(context).status().catch(nullIfFailed);
-  const level = status?.level?.agreed ?? featureLevels.authors;
-  if (level >= featureLevels.authors) return null;
-  const cause = `authors are recorded from feature level ${featureLevels.authors} on, and the level is ${level}`;
-  return [`${cause}; to see what raising it does: `, proa`cluster upgrade --dry-run`];
 }
 
 function emptyHint(
@@ -123,9 +112,7 @@ function emptyHint(
     ];
   if (facts.isFiltered) {
     const note =
-      author === undefined
-        ? ""
-        : `only writes by an authenticated user since feature level ${featureLevels.authors} have an author; `;
+      author === undefined ? "" : "only writes by an authenticated user since feature level 8 have an author; ";
     return [`${note}to see the latest changes: `, kvCommand("history", request, ["--limit", 20])];
   }
   const start = `the history starts at revision ${facts.compactedRevision}`;
