@@ -182,7 +182,7 @@ export class Supervisor {
   stopEnding(last?: Ending): Ending | null {
     if (this.stoppedBy === null) return null;
     const { status, signal } = killedBy(constants.signals[this.stoppedBy]);
-    // Compatibility (0.3.0): callers expect an exit code, such as 143, unless a shell or the program requires otherwise.
+    // Callers expect an exit code, such as 143, unless a shell or the program requires otherwise.
     return { status, signal: this.stoppedBy === "SIGINT" || last?.signal === signal ? signal : null };
   }
 

@@ -9,9 +9,9 @@ import type { EndpointFailure } from "../api/endpoints.ts";
 import type { NodeReport } from "../api/node_status.ts";
 import { nodeCountOf, unpin } from "../lib/pinned_endpoint.ts";
 
-/** Identifies the cluster in every HTTP response. Compatibility (0.2.0): nodes omit it. */
+/** Identifies the cluster in every HTTP response. */
 export const clusterHeader = "x-proa-cluster";
-/** The status field `lineage` in every HTTP response. Compatibility (0.6.0): nodes omit it. */
+/** The status field `lineage` in every HTTP response of a node that has applied the record of the lineage. */
 export const lineageHeader = "x-proa-lineage";
 /** Lists the status field `recovered_from` in the response to `GET /livez`. */
 export const recoveredFromHeader = "x-proa-recovered-from";

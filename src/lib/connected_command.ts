@@ -7,7 +7,7 @@ export type Flag = readonly [name: string, value: string];
 /** What a node reports about its cluster. */
 export interface ClusterIdentity {
   readonly cluster_id: string;
-  /** Compatibility (0.6.0): only the status has the lineage, and the headers of a response do not. */
+  /** Null or absent if it is unknown. */
   readonly lineage?: string | null | undefined;
 }
 

@@ -170,7 +170,7 @@ test("credentials in variables apply to a pasted command, unless the variables l
     expect(await proa(`${root} PROA_ENDPOINTS=${other.endpoint} ${get} -e ${own.endpoint}`)).toEndWith("exit 8");
   }));
 
-test("the lineage of a node of 0.6.0 is read from its status, also behind a proxy that requires credentials", async () => {
+test("a lineage that the headers lack is read from the status, also behind a proxy that requires credentials", async () => {
   const headers = { "x-proa-node": "1", "x-proa-cluster": "a".repeat(32) };
   const status = JSON.stringify({ cluster_id: "a".repeat(32), lineage: "b".repeat(32) });
   const methods = new Set<string>();

@@ -34,7 +34,7 @@ test("a client follows a recovery once its cluster has failed for longer than an
 test("clusters with the same id and different lineages are not mixed", () => {
   const twin = { ...old, lineage: "theirs" };
   const { choice, respond } = scene({ a: old, b: old, c: old, d: twin });
-  respond({ d: { cluster_id: "old" } }); // as in the headers of 0.6.0
+  respond({ d: { cluster_id: "old" } }); // as in headers without a lineage
   expect([choice.failureOf("a"), choice.failureOf("d")?.cause]).toEqual([null, "other_cluster"]);
   expect(choice.failureOf("listed", twin)?.cause).toBe("other_cluster");
   expect(() => scene({ a: old, b: twin })).toThrow("different clusters");

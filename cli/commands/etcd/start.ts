@@ -77,8 +77,8 @@ function firstStartOf(
 }
 
 /**
- * The peer addresses of the other members, and their service addresses. Compatibility (0.2.0): a member serves requests
- * there. A member keeps its service port when others come and go, so the port can differ from the one derived now.
+ * The peer addresses of the other members, and their service addresses. Format (0.2.0): a stored
+ * membership has separate service ports. A member keeps its service port when others come and go, so the port can differ from the one derived now.
  */
 function endpointsOf({ self, servers }: InitialCluster): EtcdMemberOptions["contacts"] {
   const others = servers.filter((server) => server !== self);

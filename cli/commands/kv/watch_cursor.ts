@@ -16,7 +16,7 @@ export type WatchedKeys = { readonly key: Uint8Array } | { readonly start?: Uint
 const saveIntervalMs = 100;
 
 export class Cursor {
-  /** The history to which the revision belongs. Compatibility (0.3.0): a cursor names none. */
+  /** The history to which the revision belongs. Format (0.3.0): a cursor names none. */
   readonly pin: HistoryPin;
   /** The watched keys as JSON. The revision says nothing about the events of other keys. */
   private readonly keys: object;

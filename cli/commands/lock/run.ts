@@ -98,7 +98,7 @@ async function runOncePer(call: LockCall, periodMs: number, context: Context): P
     if (result.ran) return result.value;
     if (result.assumed === true)
       warn(
-        `skipped a job that may not have run in this period, because proa 0.4.0 has used the lock ${name} with another period; upgrade all clients of the lock`,
+        `skipped a job that may not have run in this period, because the record of the lock ${name} lacks its earlier claims, and their history is compacted`,
       );
     const reason = result.reason === "held" ? `lock ${name} is held` : `period ${timeText(+result.period)} is claimed`;
     context.output.trace(`skipped: the ${reason}`);

@@ -68,7 +68,7 @@ export async function revoke(keys: PermissionOptions, context: Context): Promise
     keys.lease === undefined
       ? [rangeOf("revoke", keys)]
       : (await leaseKeys(keys.name, keys.lease, context)).map(({ key }) => key);
-  // Compatibility (0.3.0): `--lock` does not grant the record of a period, and a node cannot revoke what a role lacks.
+  // Format (0.3.0): a role that `--lock` has granted lacks the record of a period, and a node cannot revoke what a role lacks.
   const record = keys.lock === undefined ? null : periodKey(keys.lock);
   if (record !== null && (await rightsInSpace(keys.name, context)).some((right) => right.key === record))
     ranges.push({ key: record });

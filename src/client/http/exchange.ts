@@ -160,7 +160,7 @@ async function checkCluster(
 ): Promise<Exchange | null> {
   if (clusterId === undefined || !headers.has("X-Proa-Node")) return null;
   let found: ClusterIdentity | null = clusterReportIn(headers);
-  // Compatibility (0.6.0): only the status has the lineage.
+  // The headers lack the lineage until the node has applied its record. Format (0.4.0): a cluster has no such record.
   if (found === null || (!found.lineage && clusterId.includes("-") && namesCluster(clusterId, found))) {
     // Callers probe an endpoint right before each write, and a failed status must not hide the outcome of the write.
     if (request.method !== "GET") return null;
