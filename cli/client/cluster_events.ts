@@ -45,8 +45,8 @@ export class ClusterEvents {
   private readonly arrivals = new WeakMap<ReceivedEvent, number>();
   private readonly sources = new Map<number, Source>();
   private isStopped = false;
-  /** How many nodes returned their retained events. Compatibility (0.1.0): the other nodes have no events. */
-  readonly responseCounts = { nodes: 0, unsupported: 0 };
+  /** How many nodes returned their retained events. */
+  responseCount = 0;
   /** The error that ended the stream; null while more events may arrive. */
   problem: ProaError | null = null;
 
@@ -63,7 +63,7 @@ export class ClusterEvents {
       const source = { id, service, isFollowed: false, isLost: false };
       this.sources.set(id, source);
       const failure = await this.request(source, { follow: false });
-      if (failure === null) this.responseCounts.nodes++;
+      if (failure === null) this.responseCount++;
       else this.reportLoss(source, failure.text);
     });
     await Promise.all(reads);
@@ -138,10 +138,7 @@ export class ClusterEvents {
     const { status, body } = result.response;
     const error = status === 200 ? (lastError as ProaError | null) : parseServerError(body, status); // `take` has set it
     if (error?.code === "NO_SPACE") return { text: "does not host the space", noSpace: error };
-    if (status === 200) return null;
-    if (status !== 404) return { text: `does not respond: ${error?.message ?? `HTTP ${status}`}` };
-    this.responseCounts.unsupported++;
-    return { text: "runs an older version of proa that does not report events" };
+    return status === 200 ? null : { text: `does not respond: ${error?.message ?? `HTTP ${status}`}` };
   }
 
   private add(source: Source, data: string): void {

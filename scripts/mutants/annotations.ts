@@ -74,8 +74,8 @@ export const annotationMutants: readonly Mutant[] = [
   }),
   wholeMutant("annotation: a watch of the library shows none", {
     file: "src/client/watch/shared_polls.ts",
-    find: "knownLevel >= featureLevels.annotations",
-    replace: "knownLevel > featureLevels.annotations",
+    find: "annotations: true",
+    replace: "annotations: false",
   }),
   wholeMutant("annotation: a message raises the feature level", {
     file: level,

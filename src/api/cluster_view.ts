@@ -338,10 +338,9 @@ function isReplicating(peer: PeerReport): boolean {
   return peer.active && !isExcluded(peer) && (peer.match > 0 || peer.rtt_ms !== null);
 }
 
-/** Compatibility (0.3.0): a leader that omits `silent_ms` is believed until its election timeout. */
 function isInContact(peer: PeerReport | null): boolean {
   if (peer === null || !isReplicating(peer)) return false;
-  return peer.silent_ms === undefined || (peer.silent_ms !== null && peer.silent_ms < contactMsMax);
+  return (peer.silent_ms ?? Infinity) < contactMsMax;
 }
 
 /** The spaces that all of these nodes find unavailable. */

@@ -2,7 +2,7 @@
 import { isRecord, parseJson } from "../lib/json.ts";
 import type { Json } from "./types.ts";
 
-/** Replicas of `proa/raft` omit these fields. Compatibility (0.1.0): so do nodes. */
+/** Replicas of `proa/raft` omit these fields. */
 type OptionalField =
   | "group"
   | "terms"
@@ -29,6 +29,11 @@ export function keyOf({
 }: NodeReport): string | null {
   const isFounding = last === 0 && members.voters.includes(id);
   return transport.key ?? (isCatchingUp && !isFounding ? null : "none");
+}
+
+/** Whether the report is that of a replica of `proa/raft`, which has no store. */
+export function isReplica(report: NodeReport): boolean {
+  return report.level === undefined && report.key_count === undefined;
 }
 
 /** Parses a status report; null if `body` is not one. */

@@ -11,9 +11,6 @@ export function remainingAccessHints({
   name,
   remaining_access: remaining,
 }: Json<"revokedCertificate">): readonly Hint[] {
-  // Compatibility (0.5.0): nodes do not report it.
-  if (remaining === undefined)
-    return ["this node's version does not report whether the user has a password or other certificates"];
   const { password, certificates, anonymous, trusted_issuer: isTrusted } = remaining;
   const hints: Hint[] = [];
   if (isTrusted === false)

@@ -1,5 +1,4 @@
 /** Maps the service port's paths for the space `default` to the prefixed paths of other spaces, and back. */
-import { proa, ProaError } from "../lib/errors.ts";
 
 const prefix = "/v1/spaces/";
 
@@ -32,17 +31,6 @@ export function spaceInPath(path: string): { readonly space: string; readonly pa
     space: path.slice(prefix.length, slash),
     path: Object.hasOwn(unversionedPaths, rest) ? (unversionedPaths[rest] ?? "") : `/v1/${rest}`,
   };
-}
-
-/** Replaces the error of a node that predates spaces, for a `path` in a space, with UPGRADE_NEEDED. Keeps other errors. */
-export function withSpacesUpgradeError(
-  error: ProaError,
-  { endpoint, path }: { endpoint: string; path: string },
-): ProaError {
-  if (error.reason !== "unknown_route" || !path.startsWith(prefix.slice(0, -1))) return error;
-  return new ProaError("UPGRADE_NEEDED", `Cannot use spaces: the node at ${endpoint} runs a version without spaces`, {
-    hint: ["upgrade all nodes first: ", proa`cluster status --json`, " shows their versions"],
-  });
 }
 
 /** The path of a route for a space other than `default`, as the documentation writes it. */

@@ -15,9 +15,7 @@ import { outcomeError } from "./outcomes.ts";
 import { servicePortOffset } from "../api/server_list.ts";
 import { type Platform, randomHex, systemPlatform } from "../runtime/platform.ts";
 import { supportedLevel } from "../wire/mod.ts";
-import { mapSettings, readSetting, settingsJson } from "../lib/cluster_settings.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
-import { isMisreadName } from "../lib/released_texts.ts";
 import { unknownFieldError } from "./arguments.ts";
 
 /** A member's id, name, host or address. */
@@ -242,9 +240,7 @@ export class Admin {
 
   /** Changes the settings that `body` names, and returns all settings after the change. */
   changeSettings(body: Json<"settingsChange">, options?: CallOptions): Promise<Json<"settings">> {
-    // Compatibility (0.3.0): its nodes read fewer spellings, so valid values are sent in the form that nodes show.
-    const values = mapSettings(body, (value, row) => readSetting(value, row) ?? undefined);
-    return this.call("PATCH /v1/settings", { body: { ...body, ...settingsJson(values) } }, "change settings", options);
+    return this.call("PATCH /v1/settings", { body }, "change settings", options);
   }
 
   /**
@@ -340,10 +336,7 @@ export class Admin {
     return this.call("POST /v1/certificates", { body }, "add the certificate", options);
   }
 
-  /**
-   * Revokes a client certificate permanently. Rejects with UPGRADE_NEEDED while a member may run a build that would
-   * accept the certificate.
-   */
+  /** Revokes a client certificate permanently. */
   revokeCertificate(body: Json<"certificateRevocation">, options?: CallOptions): Promise<Json<"revokedCertificate">> {
     return this.call("POST /v1/certificates/revocations", { body }, "revoke the certificate", options);
   }
@@ -378,16 +371,7 @@ export class Admin {
     options: CallOptions = {},
   ): Promise<ResponseBody<R>> {
     this.checkOptions(callKindOf(route), options, "admin");
-    return this.send(options, (limits) => this.clientFor(limits).call(route, input, operationName)).catch(
-      (error: unknown) => {
-        const isMissing = error instanceof ProaError && error.code === "NOT_FOUND";
-        if (!isMissing || !("name" in input) || !isMisreadName(error, input.name)) throw error;
-        throw error.with({
-          message: { action: operationName, problem: "the node runs an older build, which cannot look up this name" },
-          hint: "use the endpoint of an upgraded node",
-        });
-      },
-    );
+    return this.send(options, (limits) => this.clientFor(limits).call(route, input, operationName));
   }
 
   private send<T>({ timeoutMs, signal }: CallOptions, work: (limits: CallOptions) => Promise<T>): Promise<T> {

@@ -1,12 +1,10 @@
 /** Gives a write the message of its options, and the mark of a deployment. */
 import { ByteWriter } from "../lib/byte_writer.ts";
-import { ProaError } from "../lib/errors.ts";
 import { type Annotation, annotationOf, messageBytesMax, validateMessage, writeAnnotated } from "../wire/mod.ts";
 import { wrongType } from "./arguments.ts";
-import { oldAnnotationError } from "./call_errors.ts";
 import type { CallOptions, MessageOptions, OperationRunner } from "./calls.ts";
 import { type Operation, operationWith } from "./operation.ts";
-import { outcomeError, requireValid } from "./outcomes.ts";
+import { requireValid } from "./outcomes.ts";
 
 /** An option of the writes that an apply or its undo makes. Programs cannot set it on their own writes. */
 export const asDeployment = Symbol("as deployment");
@@ -30,7 +28,7 @@ export function runAnnotated<T>(
 ): Promise<T> {
   const annotation = annotationIn(options);
   if (annotation === null) return runner.run(operation, options);
-  return runner.run(annotated(operation, annotation), options).catch(withUpgradeError);
+  return runner.run(annotated(operation, annotation), options);
 }
 
 function annotated<T>(operation: Operation<T>, annotation: Annotation): Operation<T> {
@@ -42,10 +40,4 @@ function annotated<T>(operation: Operation<T>, annotation: Annotation): Operatio
       writeAnnotated(writer, command.peek(), annotation);
     },
   });
-}
-
-/** Rethrows `error`. Compatibility (0.6.0): a node that cannot read the request gives UPGRADE_NEEDED, as newer nodes do. */
-export function withUpgradeError(error: unknown): never {
-  const outdated = error instanceof ProaError ? oldAnnotationError(error, "the node") : null;
-  throw outdated === null ? error : outcomeError(outdated);
 }

@@ -33,10 +33,6 @@ const statusTimeoutMs = 1000;
 const alarmDelayMs = 200;
 /** Added to the timeout, because the node may wait that long for a space in the middle of the file. */
 const pauseMarginMs = 10_000;
-/** Exceeds the header of age with 16 recipients, and the metadata of a snapshot. */
-const headBytesMax = 64 * 1024;
-/** Exceeds the manifest of a backup. */
-const tailBytesMin = 1024 * 1024;
 
 /** Passes the file to `write`, and returns the spaces that it lacks. `newClient` returns a client whose deadline starts now. */
 export async function downloadBackup(
@@ -47,13 +43,11 @@ export async function downloadBackup(
   const [{ clock }, idleTimeoutMs] = [client.platform, Math.round(client.remainingMs()) + pauseMarginMs];
   let missing: readonly string[] = [];
   const take: Take = async (body, from, headers) => {
-    const [transfer, startedAt] = [{ from, clock, idleTimeoutMs }, clock.now()];
-    const older = headers.has(appendDigestHeader) ? null : new OlderBackup();
-    const check = older === null ? new DigestCheck(newAppendedDigest()) : new DigestCheck();
+    if (!headers.has(appendDigestHeader)) throw noDigestError(from);
+    const transfer = { from, clock, idleTimeoutMs };
+    const check = new DigestCheck(newAppendedDigest());
     for await (const chunk of chunksOf(body, transfer)) {
-      const beforeDigest = check.update(chunk);
-      older?.update(chunk);
-      const bytes = older === null ? beforeDigest : chunk;
+      const bytes = check.update(chunk);
       try {
         if (bytes.length > 0) await write(bytes);
       } catch (cause) {
@@ -61,14 +55,8 @@ export async function downloadBackup(
         throw new ProaError("LOCAL_RESOURCE", `Cannot ${operationName}: ${String(cause)}`, { cause });
       }
     }
-    const hasSenderSurvived = async (): Promise<boolean> => {
-      const elapsedMs = clock.now() - startedAt;
-      const status = await newClient().tryCall(from, "GET /api/status", {}, idleTimeoutMs);
-      return status !== null && (`${status.node_id}` !== headers.get("x-proa-node") || status.uptime_ms >= elapsedMs);
-    };
-    const isIntact = older?.isEncrypted === true ? await hasSenderSurvived() : check.isIntact();
-    if (!isIntact || older?.endsEarly === true) throw interruptedError(transfer, "the file is incomplete");
-    missing = older?.missing ?? headers.get("x-proa-missing-spaces")?.split(",") ?? [];
+    if (!check.isIntact()) throw interruptedError(transfer, "the file is incomplete");
+    missing = headers.get("x-proa-missing-spaces")?.split(",") ?? [];
   };
   const headers = { [appendDigestHeader]: "sha256" };
   await client.read({
@@ -78,6 +66,12 @@ export async function downloadBackup(
     take: explaining(newClient, take),
   });
   return missing;
+}
+
+function noDigestError(from: string): ProaError {
+  return new ProaError("UPGRADE_NEEDED", `Cannot ${operationName}: ${from} sends no digest to verify the file`, {
+    hint: `upgrade the node, or make the proxy pass the header ${appendDigestHeader} in both directions`,
+  });
 }
 
 type Take = (body: ReadableStream<Uint8Array>, from: string, headers: Headers) => Promise<void>;
@@ -170,42 +164,5 @@ export class DigestCheck {
   /** Whether the received file is complete and intact. Call it once, after the last piece. */
   isIntact(): boolean {
     return Buffer.from(this.tail).equals(this.hash.digest());
-  }
-}
-
-/**
- * Both ends of a backup. Compatibility (0.3.0): a node appends no digest. See src/storage/backup_file.ts for the
- * format.
- */
-class OlderBackup {
-  private head = "";
-  private tail = "";
-  private size = 0;
-
-  update(chunk: Uint8Array): void {
-    const text = Buffer.from(chunk).toString("latin1");
-    this.head += text.slice(0, headBytesMax - this.head.length);
-    this.tail = (this.tail.length > 2 * tailBytesMin ? this.tail.slice(-tailBytesMin) : this.tail) + text;
-    this.size += chunk.length;
-  }
-
-  get isEncrypted(): boolean {
-    return this.head.startsWith("age-encryption.org/");
-  }
-
-  /** Whether the file ends between two of its parts. The snapshot of `default` alone has a valid digest too. */
-  get endsEarly(): boolean {
-    if (!this.isEncrypted) return Number(/"otherSpaces":(\d+)/.exec(this.head)?.[1] ?? 0) > 0 && this.missing === null;
-    // After its header, age has a nonce and chunks of 64 KiB with a tag each. The last chunk is rarely full.
-    const [nonceBytes, tagBytes] = [16, 16];
-    const headerBytes = /^[^]*?\n--- .*\n/.exec(this.head)?.[0].length ?? this.size;
-    return (this.size - headerBytes - nonceBytes) % (64 * 1024 + tagBytes) <= tagBytes;
-  }
-
-  /** The missing spaces according to the manifest; null if the file has no readable manifest. */
-  get missing(): readonly string[] | null {
-    const { tail } = this;
-    const list = /^"missing":(\[[^\n]*?\])\} *[^]{4}prbk[^]{40}$/.exec(tail.slice(tail.lastIndexOf('"missing":')))?.[1];
-    return list === undefined ? null : (JSON.parse(list) as { readonly space: string }[]).map(({ space }) => space);
   }
 }

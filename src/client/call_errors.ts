@@ -3,8 +3,6 @@ import { type Attempt, type ErrorCode, type ErrorDetail, proa, ProaError } from 
 import type { Operation } from "./operation.ts";
 import type { Discovery } from "./discovery.ts";
 import type { EndpointFailure } from "../api/endpoints.ts";
-import { featureLevels } from "../wire/mod.ts";
-import { hasUnknownFlags, isUnknownToNode } from "../lib/released_texts.ts";
 
 /** Transient errors: a later attempt, or another node, may succeed. */
 export const transientCodes: ReadonlySet<ErrorCode> = new Set([
@@ -92,29 +90,4 @@ export function futureRevisionError(from: number, revision: number): ProaError {
 
 export function closedError(operationName: string): ProaError {
   return new ProaError("STOPPING", `Cannot ${operationName}: the client was closed`);
-}
-
-/** Compatibility (0.4.0): `node` has rejected the range or the filter of a history. */
-export function oldHistoryError(node: string, cause: unknown): ProaError {
-  const reason = `${node} runs proa 0.4.0 or older, which lists only all versions of one key`;
-  return new ProaError("UPGRADE_NEEDED", `Cannot read the history: ${reason}`, {
-    hint: ["upgrade every node, then run: ", proa`cluster upgrade`],
-    cause,
-  });
-}
-
-/** The error for a message or a check of hotfixes below their feature level. `reason` says why the cluster lacks the level. */
-export function annotationLevelError(reason: string, cause?: unknown): ProaError {
-  const problem = `that needs feature level ${featureLevels.annotations}, but ${reason}`;
-  return new ProaError("UPGRADE_NEEDED", `Cannot record messages or deployments: ${problem}`, {
-    hint: ["nothing was written; omit the option, or upgrade every node and then run: ", proa`cluster upgrade`],
-    reason: "no_annotations",
-    cause,
-  });
-}
-
-/** Compatibility (0.6.0): the error if `node` has rejected an annotation or a query of it as unreadable, or else null. */
-export function oldAnnotationError(cause: ProaError, node: string): ProaError | null {
-  const isUnreadable = isUnknownToNode(cause) || hasUnknownFlags(cause);
-  return isUnreadable ? annotationLevelError(`${node} runs proa 0.6.0 or older`, cause) : null;
 }

@@ -68,7 +68,7 @@ export interface RepeatOptions {
 export interface MessageOptions {
   /**
    * A text of up to 512 bytes, such as a commit or a ticket. The history shows it beside the author, to everyone who may read a
-   * key of the revision. Rejects with `UPGRADE_NEEDED` until the cluster is upgraded to 0.7.0. An empty text is no message.
+   * key of the revision. An empty text is no message.
    */
   readonly message?: string | null | undefined;
 }

@@ -2,8 +2,7 @@
 import { ProaError } from "../lib/errors.ts";
 import { compareBytes } from "../lib/key_order.ts";
 import { displayKey, lacksSeparator } from "../lib/key_text.ts";
-import { keyBytesMax, type LastWrite, readLastWriteResponse, writeLastWriteQuery } from "../wire/mod.ts";
-import { withUpgradeError } from "./annotations.ts";
+import { type LastWrite, readLastWriteResponse, writeLastWriteQuery } from "../wire/mod.ts";
 import type { CallOptions, OperationRunner, ReadOptions } from "./calls.ts";
 import { getOperation } from "./keys/operations.ts";
 import type { Operation } from "./operation.ts";
@@ -25,8 +24,7 @@ const undoneWritesMax = 64;
 
 /**
  * The items whose keys were last written outside of a deployment, and differ from what the last deployment left. A deployment
- * that covered a deleted key has left that key missing, because it would otherwise have added the key. Rejects with
- * UPGRADE_NEEDED below the feature level.
+ * that covered a deleted key has left that key missing, because it would otherwise have added the key.
  */
 export async function withHotfix<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
@@ -64,7 +62,7 @@ function foldersByRevision(keys: StoredKeys["keys"]): ReadonlyMap<number, string
   return folders;
 }
 
-/** Those revisions of the keys that are deployments. Rejects as {@link withLastWrite} does. */
+/** Those revisions of the keys that are deployments. */
 export async function deployedRevisions(
   store: OperationRunner,
   { revision, keys }: StoredKeys,
@@ -77,7 +75,7 @@ export async function deployedRevisions(
   return new Set(found.map(({ item }) => item.modRevision));
 }
 
-/** The items whose last write satisfies `isWanted`. Rejects with UPGRADE_NEEDED below the feature level. */
+/** The items whose last write satisfies `isWanted`. */
 async function withLastWrite<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
@@ -137,14 +135,5 @@ function lastWriteOf(store: OperationRunner, key: Uint8Array, options: LastWrite
     encode: (writer) => writeLastWriteQuery(writer, { key, revision: options.revision ?? null }),
     decode: readLastWriteResponse,
   };
-  return store.run(operation, options).catch(withUpgradeError);
-}
-
-/** Rejects as an annotated write would below its feature level. `start` is a key or a bound that the caller may read. */
-export async function requireAnnotations(
-  store: OperationRunner,
-  start: Uint8Array,
-  options: CallOptions,
-): Promise<void> {
-  await lastWriteOf(store, start.length > 0 ? start.subarray(0, keyBytesMax) : Uint8Array.of(0), options);
+  return store.run(operation, options);
 }

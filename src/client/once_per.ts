@@ -163,12 +163,8 @@ async function clusterTime(http: HttpClient, earliestMs: number): Promise<Cluste
   const majority = Math.floor(voters.length / 2) + 1;
   const medians = times.sort((a, b) => b - a).slice(times.length - majority, majority);
   const [latestMs] = medians;
-  if (times.length >= majority && latestMs !== undefined)
-    return { nowMs: medians.findLast((timeMs) => timeMs >= earliestMs) ?? latestMs, latestMs };
-  if (times.length === responses.length) return null;
-  // Compatibility (0.3.0): the status has no time, so the clock of the node that responds decides.
-  const nowMs = Date.parse((await http.call("GET /v1/machine", {}, "read the clock of a node")).time);
-  return { nowMs, latestMs: nowMs };
+  if (times.length < majority || latestMs === undefined) return null;
+  return { nowMs: medians.findLast((timeMs) => timeMs >= earliestMs) ?? latestMs, latestMs };
 }
 
 /** The time until the next period if this host's clock is slightly ahead and has begun it, as cron has; otherwise 0. */

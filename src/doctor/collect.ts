@@ -1,11 +1,11 @@
 /** Collects the input of the checks, for `proa doctor` and for the dashboard. A missing response counts as unknown. */
 import { assessHealth, leaderOf, type Survey } from "../api/cluster_view.ts";
 import type { NodeReport, PeerReport } from "../api/node_status.ts";
+import { isOutdated } from "../api/outdated_node.ts";
 import type { Json, ResponseBody } from "../api/types.ts";
 import { sleep } from "../lib/sleep.ts";
-import { isMemberName, expiryWarningMs } from "../net/tls/member_certificate.ts";
+import { isMemberName } from "../net/tls/member_certificate.ts";
 import { type Examination, type MachineReport, type SpaceReport, syncMsMax } from "./examination.ts";
-import { lastOfEachUser } from "../api/certificate_successors.ts";
 
 /** How the caller reaches the nodes. */
 export interface Examiner {
@@ -43,16 +43,20 @@ const syncPauseMs = 200;
 
 /** Requests nothing that a node would deny and audit. */
 export async function collect(examiner: Examiner): Promise<Collected> {
-  const { get, deadline } = examiner;
   const first = await examiner.survey();
+  // The responses of an outdated node may lack fields, and any node may pass a request on to it.
+  const get: Examiner["get"] = first.reports.some(isOutdated) ? () => Promise.resolve(null) : examiner.get;
   const surveyAfter = async (delayMs: number): Promise<Survey> => {
     if (first.reports.length === 0) return first;
-    await sleep(Math.min(delayMs, Math.max(0, (deadline - performance.now()) / 2)));
+    await sleep(Math.min(delayMs, Math.max(0, (examiner.deadline - performance.now()) / 2)));
     return examiner.survey();
   };
   const auth = first.reports.length === 0 ? null : await get(null, "GET /v1/auth");
   const isRoot = auth?.enabled !== true || auth.roles.includes("root");
-  const [machines, second] = await Promise.all([machinesOf(first, examiner, isRoot), surveyAfter(resurveyDelayMs)]);
+  const [machines, second] = await Promise.all([
+    machinesOf(first, { ...examiner, get }, isRoot),
+    surveyAfter(resurveyDelayMs),
+  ]);
   // A busy node may miss one request, and an election ends soon.
   const isUnsettled =
     leaderOf(second.reports) === null ||
@@ -62,7 +66,7 @@ export async function collect(examiner: Examiner): Promise<Collected> {
   const assessment = assessHealth({ reports, silent });
   const { leader } = assessment;
   const [spaces, backup, ca, join, listed] = await Promise.all([
-    leader === null ? [] : spacesOf(leader, get),
+    leader === null ? [] : spacesOf(get),
     isRoot ? get(null, "GET /v1/backup") : null,
     leader !== null && isRoot ? get(null, "GET /v1/ca") : null,
     leader !== null && isRoot ? get(null, "GET /v1/join/tokens") : null,
@@ -82,41 +86,18 @@ export async function collect(examiner: Examiner): Promise<Collected> {
     backup: backup ?? undefined,
     ca: ca ?? undefined,
     joinTokens: join?.tokens,
-    expiringCertificates: listed === null ? undefined : await expiringIn(listed, auth?.enabled === true, get),
+    expiringCertificates: listed === null ? undefined : (listed.expiring ?? []),
     isManaged: [...machines.values()].some(({ certificates }) => certificates.some(({ name }) => isMemberName(name))),
   };
 }
 
-/** Compatibility (0.5.0): a node sends only the list, which lacks the certificates that have expired. */
-async function expiringIn(
-  { certificates, expiring }: Json<"clientCertificates">,
-  hasUsers: boolean,
-  get: Examiner["get"],
-): Promise<Examination["expiringCertificates"]> {
-  if (expiring !== undefined) return expiring;
-  const now = Date.now();
-  const valid = certificates
-    .filter(({ node, revoked_at }) => node === null && revoked_at === null)
-    .map((one) => ({ ...one, expiresAt: Date.parse(one.expires_at ?? "") }));
-  const found = lastOfEachUser(valid, now).filter(({ expiresAt }) => expiresAt < now + expiryWarningMs);
-  const existing = hasUsers && found.length > 0 ? await get(null, "GET /v1/users") : null;
-  return found.filter(({ name }) => existing?.users.some((user) => user.name === name) ?? true);
-}
-
-/** Compatibility (0.2.0): a node does not report unavailable spaces, so a space without a leader gets time for an election. */
-async function spacesOf({ health }: NodeReport, get: Examiner["get"]): Promise<readonly SpaceReport[]> {
-  const poll = async (): Promise<readonly SpaceReport[]> => {
-    const { spaces = [] } = (await get(null, "GET /v1/spaces")) ?? {};
-    // The voters of the cluster may have changed since the survey, so they come from the same response.
-    const clusterVoters = spaces.find(({ id }) => id === 0)?.voters ?? null;
-    return spaces
-      .filter(({ id }) => id !== 0)
-      .map((space) => ({ ...space, wanted_voters: space.wanted_voters ?? clusterVoters }));
-  };
-  const first = await poll();
-  if (health !== undefined || first.every(({ leader }) => leader !== null)) return first;
-  await sleep(electionWaitMs);
-  return poll();
+async function spacesOf(get: Examiner["get"]): Promise<readonly SpaceReport[]> {
+  const { spaces = [] } = (await get(null, "GET /v1/spaces")) ?? {};
+  // The voters of the cluster may have changed since the survey, so they come from the same response.
+  const clusterVoters = spaces.find(({ id }) => id === 0)?.voters ?? null;
+  return spaces
+    .filter(({ id }) => id !== 0)
+    .map((space) => ({ ...space, wanted_voters: space.wanted_voters ?? clusterVoters }));
 }
 
 async function machinesOf(
@@ -140,16 +121,7 @@ async function readMachine(ask: AskMachine): Promise<MachineReport | null> {
   const sentAt = Date.now();
   const machine = await ask();
   const clockErrorMs = (Date.now() - sentAt) / 2;
-  return (
-    machine && {
-      // Compatibility (0.2.0): nodes omit these fields.
-      certificates: [],
-      memory: null,
-      ...(machine as Omit<typeof machine, "certificates" | "memory">),
-      clockErrorMs,
-      clockAheadMs: Date.parse(machine.time) - sentAt - clockErrorMs,
-    }
-  );
+  return machine && { ...machine, clockErrorMs, clockAheadMs: Date.parse(machine.time) - sentAt - clockErrorMs };
 }
 
 /** Retries a slow measurement and returns the minimum, because other processes may have been using the disk. */

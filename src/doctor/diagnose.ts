@@ -1,6 +1,6 @@
 /** Runs every check. The checks send no requests and also run in a browser, as part of the dashboard. */
 import { problemOf } from "../api/cluster_view.ts";
-import { agreementFindings, levelFindings } from "./checks/agreement.ts";
+import { agreementFindings, levelFindings, outdatedFindings } from "./checks/agreement.ts";
 import { alarmFindings } from "./checks/alarms.ts";
 import { backupFindings } from "./checks/backups.ts";
 import { certificateFindings, rotationFindings } from "./checks/certificates.ts";
@@ -25,6 +25,7 @@ const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
   alarmFindings,
   replicaStateFindings,
   agreementFindings,
+  outdatedFindings,
   quorumFindings,
   spaceFindings,
   followerFindings,

@@ -1,11 +1,11 @@
 /** The input of the checks. `collect.ts` collects it from the nodes. */
 import type { Assessment, Survey } from "../api/cluster_view.ts";
-import type { NodeReport, PeerReport } from "../api/node_status.ts";
+import type { PeerReport } from "../api/node_status.ts";
 import type { Json } from "../api/types.ts";
 import type { Hint } from "../lib/errors.ts";
 
 export interface Examination extends Survey, Assessment {
-  /** By node id. Compatibility (0.1.0): a node may provide no report. */
+  /** By node id. A node that has not responded has no report. */
   readonly machines: ReadonlyMap<number, MachineReport>;
   /** Peers that are still missing entries that the leader had at the first survey. */
   readonly lagging: readonly PeerReport[];
@@ -19,7 +19,7 @@ export interface Examination extends Survey, Assessment {
   readonly user: string | null;
   /** Whether that user may see the hosts and the backups. */
   readonly isRoot: boolean;
-  /** Undefined without the role root. Compatibility (0.1.0): nodes lack the route. */
+  /** Undefined without the role root. */
   readonly backup?: Json<"backupStatus"> | undefined;
   /** Undefined as `backup` is, without a leader, and for a cluster without its own CA. */
   readonly ca?: Json<"caStatus"> | undefined;
@@ -62,8 +62,4 @@ export interface ReplicaHash {
   readonly index: number;
   readonly sequence: number;
   readonly hash: string | null;
-}
-
-export function isReplica(report: NodeReport): boolean {
-  return report.level === undefined && report.key_count === undefined;
 }

@@ -1,5 +1,6 @@
 /** Suggested commands. Words in capitals are placeholders. */
-import { type Examination, isReplica } from "./examination.ts";
+import { isReplica } from "../api/node_status.ts";
+import type { Examination } from "./examination.ts";
 import type { Finding, Fix } from "./finding.ts";
 import { commandsIn, isCommand } from "../lib/connected_command.ts";
 import { type Hint, type HintPart, proa, type SuggestedCommand } from "../lib/errors.ts";
@@ -41,15 +42,12 @@ export function restartCommandWith(examination: Examination, id: number, change:
   if (examination.reports.some(isReplica))
     return [`restart the program of replica ${id} with the version and options of the others`];
   const directory = directoryOf(examination, id);
-  // Compatibility (0.2.0): there is no --existing, so only a successful stop shows that the directory holds the node.
-  const isOld = /^0\.[12]\./.test(examination.reports.find(({ node_id }) => node_id === id)?.version ?? "");
   const stop = proa`node stop --data ${directory}`;
-  const existing = isOld ? [] : ["--existing"];
   if ("flags" in change) {
-    const separator = isOld ? andThen : forShell({ posix: "; ", windows: andThen });
-    return [stop, separator, proa`node start ${existing} ${change.flags} --data ${directory}`];
+    const separator = forShell({ posix: "; ", windows: andThen });
+    return [stop, separator, proa`node start --existing ${change.flags} --data ${directory}`];
   }
-  if ("before" in change) return inSequence([stop, change.before, proa`node start ${existing} --data ${directory}`]);
+  if ("before" in change) return inSequence([stop, change.before, proa`node start --existing --data ${directory}`]);
   const move = `${forShell({ posix: "mv", windows: "move" })} ${quoteWord(directory)} ${change.moveTo}`;
   return inSequence([stop, move, proa`node start --existing --data ${change.moveTo}`]);
 }

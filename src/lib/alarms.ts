@@ -1,6 +1,5 @@
 /** Alarms as nodes exchange them and as `GET /api/status` lists them. See docs/operating/alarms.md. */
 import { durationText } from "./duration.ts";
-import { releasedAlarmCause } from "./released_texts.ts";
 
 export const alarmKinds = ["NOSPACE", "NOMEMORY", "CORRUPT", "MISMATCH", "ROLLBACK", "CLONE"] as const;
 
@@ -24,11 +23,10 @@ export interface Alarm {
   /** The affected node, which need not be the node that raised the alarm; 0 for all nodes. */
   readonly node: number;
   readonly message: string;
-  /** Compatibility (0.3.0): nodes omit it, so read it with {@link causeOfAlarm}. */
   readonly cause?: AlarmCause | undefined;
-  /** Whether dropping history can clear a disk or memory alarm. Compatibility (0.5.0): nodes omit it. */
+  /** Whether dropping history can clear a disk or memory alarm. */
   readonly history_suffices?: boolean | undefined;
-  /** The same for deleting keys. Compatibility (0.6.0): nodes omit it, so read it with {@link dataToDrop}. */
+  /** The same for deleting keys. */
   readonly deletion_suffices?: boolean | undefined;
 }
 
@@ -53,16 +51,10 @@ export function stalledDiskText({ node, stalled_ms: ms }: StalledDisk): string {
   return `the disk of node ${node} is stalled: it has completed no write for ${durationText(ms, "rounded")}`;
 }
 
-/** The cause of an alarm from a node of any version. */
-export function causeOfAlarm({ cause, message }: Alarm): AlarmCause | undefined {
-  return cause ?? releasedAlarmCause(message);
-}
-
 /** The least that must be given up to clear a disk or memory alarm; null unless giving up data is known to clear it. */
 export function dataToDrop(alarm: Alarm): "history" | "keys" | null {
   if (alarm.history_suffices === true) return "history";
-  const cause = causeOfAlarm(alarm);
-  return (alarm.deletion_suffices ?? (cause === "data_too_large" || cause === "key_names_too_large")) ? "keys" : null;
+  return alarm.deletion_suffices === true ? "keys" : null;
 }
 
 /** Whether the alarm makes the node's spaces reject writes that add data. */

@@ -4,7 +4,6 @@
  */
 import { alarmCauses } from "./alarms.ts";
 import { isRecord } from "./json.ts";
-import { releasedHintParts, releasedReason } from "./released_texts.ts";
 import { withoutSecrets } from "./secrets.ts";
 import { andThen, localShell, quoteLine, type Shell } from "./shell_quote.ts";
 
@@ -131,12 +130,11 @@ export const errorReasons = [
   "log_conflict",
   "member_data_lost",
   "members_unchanged",
-  "no_annotations",
+  "no_annotations", // Compatibility (0.7.0): a node sends it while its cluster is below level 9
   "no_endpoint",
   "open_peer_port",
   "peer_certificate_refused",
   "shrink",
-  "times_unsupported",
   "tls_required",
   "token_unconfirmed",
   "unknown_route",
@@ -430,12 +428,12 @@ export function errorFromJson(
   const { code, exit, reason, message, hint, hint_parts, tried, attempts, permission, revision } = error;
   const applied = (["no", "unknown", "yes"] as const).find((known) => known === error["applied"]) ?? defaults.applied;
   return new ProaError(typeof code === "string" && isErrorCode(code) ? code : defaults.code, message, {
-    reason: errorReasons.find((known) => known === reason) ?? releasedReason(message),
+    reason: errorReasons.find((known) => known === reason),
     hint:
       Array.isArray(hint_parts) && hint_parts.every(isHintPart)
         ? hint_parts
         : typeof hint === "string"
-          ? releasedHintParts(hint)
+          ? hint
           : undefined,
     permission: isPermission(permission) ? permission : undefined,
     attempts: Array.isArray(attempts) ? attempts.filter(isAttempt) : [],

@@ -1,7 +1,7 @@
 /**
  * The errors with which alarms reject requests. Compatibility (0.1.0): they use the codes that those clients handle.
  */
-import { type Alarm, causeOfAlarm, dataToDrop } from "../lib/alarms.ts";
+import { type Alarm, dataToDrop } from "../lib/alarms.ts";
 import { type Hint, proa, ProaError } from "../lib/errors.ts";
 
 /** This node's data cannot be trusted. On the code STOPPING, clients move on to another node. */
@@ -16,13 +16,13 @@ export class OutOfServiceError extends ProaError {
 export function capacityError(alarm: Alarm): ProaError {
   const { kind, message } = alarm;
   return new ProaError("QUOTA_EXCEEDED", `Cannot write (alarm ${kind}): ${message}`, {
-    reason: causeOfAlarm(alarm),
+    reason: alarm.cause,
     hint: capacityHint(alarm),
   });
 }
 
 function capacityHint(alarm: Alarm): Hint {
-  const cause = causeOfAlarm(alarm);
+  const { cause } = alarm;
   if (cause === "manual_alarm") return "raise the quota if it was exceeded, and run etcdctl alarm disarm";
   const memoryRemedy = cause === "key_names_too_large" ? "move keys to another space" : "raise the memory limit";
   const remedy = alarm.kind === "NOSPACE" ? "free disk space" : memoryRemedy;

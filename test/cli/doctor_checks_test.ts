@@ -118,22 +118,22 @@ test("nodes that only lack their client ports are neither restarted nor recovere
 
 test("NOMEMORY advises a higher limit, and deleting keys only if they are the cause", () => {
   const adviceFor = (cause: string): string => {
-    const alarms = [{ kind: "NOMEMORY", node: 1, message: `node 1 is low on memory (limit 64 MiB): ${cause}` }];
+    const alarms = [{ kind: "NOMEMORY", node: 1, message: "node 1 is low on memory", cause, deletion_suffices: true }];
     const machines = new Map([[1, { start: { directory: "n1" }, memory: { resident_bytes: 90 << 20 } }]]);
     const [finding] = alarmFindings({ view: { alarms }, machines, reports: [], spaces: [] } as unknown as Examination);
     return `${finding?.message}: ${hintText(finding?.command ?? "")}`;
   };
-  expect(adviceFor("the process uses 90 MiB")).toContain("--memory-limit 512MiB --data n1");
-  expect(adviceFor("the process uses 90 MiB")).not.toContain("del");
-  expect(adviceFor("keys and history take 20 MiB of the 19 MiB allowed")).toContain("proa kv del");
+  expect(adviceFor("process_too_large")).toContain("--memory-limit 512MiB --data n1");
+  expect(adviceFor("process_too_large")).not.toContain("del");
+  expect(adviceFor("data_too_large")).toContain("proa kv del");
 });
 
-test("the command that aligns an election timeout can be pasted, also for a node of 0.2.0", () => {
-  const commandFor = (version: string): string | undefined => {
+test("the command that aligns an election timeout can be pasted", () => {
+  const command = (): string | undefined => {
     const start = (id: number) => ({ directory: `n${id}`, election_timeout_ms: id === 3 ? 1000 : 400 });
     const reports = [1, 2, 3].map((node_id) => ({
       node_id,
-      version,
+      version: "1.0.0",
       key_count: 0,
       peers: [],
       transport: { kind: "tcp" },
@@ -141,10 +141,7 @@ test("the command that aligns an election timeout can be pasted, also for a node
     const machines = new Map([1, 2, 3].map((id) => [id, { start: start(id) }]));
     return hintText(agreementFindings({ reports, machines } as unknown as Examination).at(-1)?.command ?? "");
   };
-  expect(commandFor("0.3.0")).toBe(
-    "proa node stop --data n3; proa node start --existing --election-timeout 400ms --data n3",
-  );
-  expect(commandFor("0.2.0")).toBe("proa node stop --data n3 && proa node start --election-timeout 400ms --data n3");
+  expect(command()).toBe("proa node stop --data n3; proa node start --existing --election-timeout 400ms --data n3");
 });
 
 test("a disk needs room for one more copy of the values in segments", () => {

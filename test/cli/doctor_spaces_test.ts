@@ -11,10 +11,13 @@ const healthy = { leader: 1, voters: [1, 2, 3], wanted_voters: null, bytes: 10, 
 const space = (name: string, more = {}) => ({ name, ...healthy, ...more });
 const leader = { members: { voters: [1, 2, 3] } };
 
-const said = (...spaces: readonly ReturnType<typeof space>[]): readonly string[] =>
-  spaceFindings({ spaces, leader, reports: [], view: clusterView({ reports: [], silent: [] }) }).map(
-    ({ severity, check, message, command }) => [severity, check, message, hintText(command)].join(" | "),
+function said(...spaces: readonly ReturnType<typeof space>[]): readonly string[] {
+  const unavailable_spaces = spaces.flatMap(({ name, leader }) => (leader === null ? name : []));
+  const view = { ...clusterView({ reports: [], silent: [] }), unavailable_spaces };
+  return spaceFindings({ spaces, leader, reports: [], view }).map(({ severity, check, message, command }) =>
+    [severity, check, message, hintText(command)].join(" | "),
   );
+}
 
 test("spaces with a leader and free quota produce no findings", () => {
   expect(said(space("default"), space("a", { quota_bytes: 100 }), space("b", { bytes: 0 }))).toEqual([]);

@@ -1,12 +1,12 @@
 /** `--message` on the commands that write keys, where the message is shown, and the hotfixes in a plan. */
 import { expect, test } from "bun:test";
-import { type SingleNodeOptions, targetFlags, withSingleNode } from "../cluster/single_node.ts";
+import { targetFlags, withSingleNode } from "../cluster/single_node.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { commandsWith } from "./in_process.ts";
 
-function withCommands(body: (scene) => Promise<void>, options: SingleNodeOptions = {}): Promise<void> {
+function withCommands(body: (scene) => Promise<void>): Promise<void> {
   return inTempDirectory((cwd) =>
-    withSingleNode(options, (node) => {
+    withSingleNode({}, (node) => {
       const env = { PROA_ENDPOINTS: node.endpoint, PROA_TIMEOUT: "30s", PROA_EDITOR: "echo edited >" };
       return body({ client: node.client, proa: commandsWith({ cwd, env }) });
     }),
@@ -47,24 +47,6 @@ test("a long or repeated message is a usage error, and an empty one is no messag
     expect(await proa("proa put k v -m ''")).toBe("ok rev=2\n");
     expect(await proa("proa kv history k --json")).not.toContain('"message":"');
   }));
-
-test("below its feature level, each command fails with a hint before it writes or opens the editor", () =>
-  withCommands(
-    async ({ proa, client }) => {
-      await client.put("app/a", "1");
-      const commands = ["put app/a 2", "del app/a", "del --prefix app/", "edit app/a", "apply - --prefix app/"];
-      for (const command of [...commands, "revert app/a --rev 1", "revert app/a --rev 1 --dry-run"]) {
-        const output = await proa(`proa kv ${command} --message why`, "a: 2\n");
-        expect(output).toMatch(
-          /needs feature level 9, but the cluster is at level 0\n.*proa cluster upgrade.*\nexit 3$/,
-        );
-        expect(output).not.toContain("your text is kept");
-      }
-      expect(await proa(`${apply} --dry-run`, "a: 2\n")).toStartWith("the plan cannot show hotfixes until");
-      expect([await client.revision(), (await client.admin.status()).level.agreed]).toEqual([2, 0]);
-    },
-    { level: 0 },
-  ));
 
 test("a plan names a hotfix on stderr, and an apply keeps it until the input has it", () =>
   withCommands(async ({ proa }) => {

@@ -30,7 +30,7 @@ export function report(
 
 /** What a leader says about a follower that has everything. */
 export function peer(id: number, more: Partial<PeerReport> = {}): PeerReport {
-  return { id, match: 1042, lag: 0, rtt_ms: 0.3, state: "replicate", active: true, ...more };
+  return { id, match: 1042, lag: 0, rtt_ms: 0.3, state: "replicate", active: true, silent_ms: 0, ...more };
 }
 
 /** What the doctor of root knows after `survey`, if the nodes report nothing but `more`. */

@@ -37,6 +37,7 @@ export type Reaction =
 /** The headers that every answer of a node carries. */
 export const nodeHeaders: Readonly<Record<string, string>> = {
   "X-Proa-Node": "1",
+  "X-Proa-Lineage": "0123456789abcdef0123456789abcdef",
   "X-Proa-Term": "3",
   "X-Proa-Leader": "1",
   "X-Proa-Revision": "42",

@@ -1,9 +1,7 @@
 /** An apply keeps the writes outside of deployments, and reports those that it is told to take back. */
 import { expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
-import { featureLevels } from "../../src/wire/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
-import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { enableUsers, passwords } from "../service/users.ts";
 
@@ -187,26 +185,4 @@ test("an undo is a hotfix unless it is part of a deployment and restores none, a
     const error = await rejection(applied.undo({ atomic: true }));
     expect([error.code, error.message]).toEqual(["PRECONDITION_FAILED", expect.stringContaining("app/host")]);
     expect(await client.revision()).toBe(revision);
-  }));
-
-test("below the feature level a plain apply works as before, and every option that needs the level fails", () =>
-  inVirtualTime({ level: 0 }, async ({ client, cluster }) => {
-    await client.admin.raiseLevel(featureLevels.annotations - 1);
-    const values = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`k${at}`, 1]));
-    const applied = await client.apply("app/", values);
-    expect(applied).toMatchObject({ revision: 2, hotfixes: null });
-    expect(await client.apply("app/", values)).toMatchObject({ revision: 2, hotfixes: null });
-    const calls = [guarded, { message: "why" }].flatMap((option) =>
-      [values, { k: 2 }].flatMap((wanted) =>
-        [true, false].map((dryRun) => client.apply("app/", wanted, { ...option, dryRun })),
-      ),
-    );
-    calls.push(applied.undo({ message: "why", atomic: true }), applied.undo({ asDeployment: true }));
-    for (const error of await Promise.all(calls.map((call) => rejection(call))))
-      expect(error.code).toBe("UPGRADE_NEEDED");
-    expect([await client.revision(), ...cluster.nodes.map(({ node }) => node.view(0).level)]).toEqual([2, 8, 8, 8]);
-    await client.admin.raiseLevel();
-    expect((await client.apply("app/", { ...values, k0: 2 }, guarded)).ok).toBe(false);
-    await client.apply("app/", values, guarded);
-    expect((await client.apply("app/", { ...values, k0: 2 }, guarded)).ok).toBe(true);
   }));

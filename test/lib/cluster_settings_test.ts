@@ -1,9 +1,5 @@
 /** The table of cluster settings, and the conversions that derive from it. */
 import { expect, test } from "bun:test";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import { json } from "node:stream/consumers";
-import { connect } from "../../src/connect.ts";
 import { parseSettings, settingDefaults, settingRows, settingsJson } from "../../src/lib/cluster_settings.ts";
 import { featureLevels, supportedLevel } from "../../src/wire/mod.ts";
 
@@ -42,18 +38,4 @@ test("a value is checked by the type and the bounds of its row", () => {
     [{ toString: 1 }, "there is no setting"],
   ] as const)
     expect(() => parseSettings(wrong)).toThrow(reason);
-});
-
-test("the library sends settings in the spellings that version 0.3.0 reads", async () => {
-  const bodies: unknown[] = [];
-  const server = createServer(async (request, response) => {
-    if (request.method === "PATCH") bodies.push(await json(request));
-    response.writeHead(200, { "x-proa-node": "1", "content-type": "application/json", connection: "close" }).end("{}");
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  using _ = { [Symbol.dispose]: () => server.close() };
-  await using client = connect({ endpoints: [`127.0.0.1:${server.address().port}`] });
-  const backup_recipients = "\uFEFF# Ada, ops\r\nage1a\r\n\r\nage1b # new\r\n";
-  await client.admin.changeSettings({ backup_interval: "1w", history_bytes: "1MB", backup_recipients });
-  expect(bodies).toEqual([{ backup_interval: "7d", history_bytes: 1e6, backup_recipients: "age1a,age1b" }]);
 });

@@ -52,8 +52,7 @@ export function checkCode(source: Source): readonly Violation[] {
 }
 
 /** These files describe feature levels and runtimes in general. */
-const describesVersions =
-  /^src\/(sim\/|runtime\/|lib\/released_texts|.*\/level\.ts|store\/(state_machine|groups\/config)\.ts)/;
+const describesVersions = /^src\/(sim\/|runtime\/|.*\/level\.ts|store\/(state_machine|groups\/config)\.ts)/;
 const tagAdvice = 'name the release: "Format (0.x.0):" for stored data, or "Compatibility (0.7.0):"';
 
 /**

@@ -1,5 +1,6 @@
 /** Clusters as the dashboard sees them, for tests. */
 import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "../../src/ui/page/shapes.ts";
+import { supportedLevel } from "../../src/wire/mod.ts";
 
 /** A follower of node 2 in term 7, with everything. */
 export function status(id: number, more: Partial<NodeStatus> = {}): NodeStatus {
@@ -9,6 +10,7 @@ export function status(id: number, more: Partial<NodeStatus> = {}): NodeStatus {
     transport: { kind: "tcp", key: null },
     node_id: id,
     version: "0.1.0",
+    level: { known: supportedLevel, agreed: supportedLevel },
     uptime_ms: 10_000,
     role: "follower",
     term: 7,

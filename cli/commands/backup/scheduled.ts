@@ -21,8 +21,7 @@ import type { Json } from "../../../src/api/types.ts";
 export async function showStatus(_request: unknown, context: Context): Promise<void> {
   const status = await adminOf(context).backupStatus();
   const { state, to, interval_ms: intervalMs, keep, keep_daily: daily, keep_weekly: weekly, last, error } = status;
-  // Compatibility (0.2.0): these fields are absent.
-  const { recipients = [], last_run: run = null } = status as Partial<typeof status>;
+  const { recipients, last_run: run } = status;
   const kept = [String(keep), ...(daily ? [`${daily} daily`] : []), ...(weekly ? [`${weekly} weekly`] : [])];
   const steps = (["written", "verified", "pruned"] as const).flatMap((step) =>
     run?.[step] === true ? [step] : run?.[step] === false ? [`not ${step}`] : [],

@@ -24,7 +24,6 @@ import { readPemFile, splitPem, tlsError } from "../../../src/net/tls/pem.ts";
 import { normalSerial, parseSerial, type TypedSerial } from "../../../src/net/tls/serial_number.ts";
 import { certificateCount, chainOf, findBySerial, findLeaf } from "../../../src/service/access/certificate_lookup.ts";
 import { x509Cryptography } from "../../../src/service/join/cryptography.ts";
-import { failOnOldNode } from "./old_node.ts";
 import { lookUpHosts, withKnownHosts } from "../../client/node_hosts.ts";
 
 interface Target {
@@ -37,7 +36,7 @@ const revoking = "revoke the certificate";
 const replacementMsMax = 3000;
 
 export async function listCertificates(_request: unknown, context: Context): Promise<void> {
-  const response = await adminOf(context).certificates().catch(failOnOldNode("list certificates"));
+  const response = await adminOf(context).certificates();
   const rows = response.certificates.map(({ serial, name, node, expires_at, revoked_at }) => [
     serial,
     name ?? "-",
@@ -57,7 +56,7 @@ export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, con
   const { request, description } = await targetOf(certificate, context);
   await confirmAtTerminal({ yes }, output, () => Promise.resolve(`Revoke ${description} permanently?`));
   await lookUpHosts(context); // the revocation may end the credentials of this command
-  const revoked = await adminOf(context).revokeCertificate(request).catch(failOnOldNode(revoking));
+  const revoked = await adminOf(context).revokeCertificate(request);
   const { serial, name, node } = revoked;
   output.confirmation(revoked, `ok revoked ${label(serial, name)}`);
   for (const hint of remainingAccessHints(revoked)) warn(connectedText(hint, context));
@@ -115,10 +114,10 @@ function targetOfFile(path: string): Target {
 async function findListed(typed: TypedSerial, context: Context): Promise<ReturnType<typeof findBySerial> | null> {
   const list = await adminOf(context)
     .certificates()
-    .catch((error: unknown) =>
-      // The node denies the revocation too, and audits that attempt.
-      asProaError(error).code === "FORBIDDEN" ? null : failOnOldNode(revoking)(error),
-    );
+    .catch((error: unknown) => {
+      if (asProaError(error).code !== "FORBIDDEN") throw error;
+      return null; // the node denies the revocation too, and audits that attempt
+    });
   if (list === null) return null;
   const known = list.certificates.map(({ serial, name }) => ({ serial, ...(name !== null && { name }) }));
   return findBySerial(revoking, typed, known);

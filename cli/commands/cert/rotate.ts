@@ -11,7 +11,6 @@ import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
 import { Admin } from "../../../src/client/admin.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
-import { failOnOldNode } from "./old_node.ts";
 import { rotationCommand } from "../../../src/lib/rotation_advice.ts";
 import { rememberHosts, withKnownHosts } from "../../client/node_hosts.ts";
 
@@ -33,7 +32,7 @@ const wayBack =
 
 export async function rotate({ overlap = 0, force, yes }: RequestOf<"cert rotate">, context: Context): Promise<void> {
   const { output, globals } = context;
-  const before = await adminOf(context).ca().catch(failOnOldNode("rotate the CA"));
+  const before = await adminOf(context).ca();
   const { transport, servers } = await adminOf(context).status();
   rememberHosts([{ servers }], context);
   const features = { hasUsers: (await adminOf(context).auth()).enabled, hasClusterKey: transport.key !== null };

@@ -11,7 +11,7 @@ import { eventLine } from "../../output/event_line.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
 import { type EventKind, kindNames, kindsNamed, type ReceivedEvent } from "../../../src/events/mod.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
@@ -69,13 +69,7 @@ function kindsOrError(name: string): readonly EventKind[] {
 async function readAll(cluster: ClusterEvents, context: Context): Promise<void> {
   const surveyResult = await survey(clientOf(context), endpointsOf(context));
   await cluster.read(eventServersOf(surveyResult));
-  const { nodes, unsupported } = cluster.responseCounts;
-  if (nodes > 0) return;
-  if (unsupported > 0) {
-    throw new ProaError("UPGRADE_NEEDED", "Cannot show events: all nodes run a version of proa without events", {
-      hint: ["upgrade the nodes one at a time; ", proa`cluster status --json`, " shows their versions"],
-    });
-  }
+  if (cluster.responseCount > 0) return;
   // Throws the underlying error, such as a missing password.
   const request = requestOf("GET /v1/events", { query: { follow: false, last: 1 } });
   await clientOf(context).read({ ...request, operationName: "show events" });

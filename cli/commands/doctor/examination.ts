@@ -11,7 +11,8 @@ import type { RouteInput } from "../../../src/api/types.ts";
 import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
 import { collect, reportTimeoutMs } from "../../../src/doctor/collect.ts";
 import { machineId } from "../../../src/runtime/host_statistics.ts";
-import { type Examination, isReplica, type ReplicaHash } from "../../../src/doctor/examination.ts";
+import { isReplica } from "../../../src/api/node_status.ts";
+import type { Examination, ReplicaHash } from "../../../src/doctor/examination.ts";
 import type { Security } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
@@ -55,7 +56,7 @@ export async function examine(context: Context): Promise<Examination> {
   };
 }
 
-/** A separate request, because reading files would distort the other measurements. Compatibility (0.4.0): nodes ignore or reject it. */
+/** A separate request, because reading files would distort the other measurements. */
 async function withFileReports(
   machines: Examination["machines"],
   { endpointOf }: LocatedSurvey,

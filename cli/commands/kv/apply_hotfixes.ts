@@ -1,12 +1,10 @@
 /** Reports the hotfixes that `proa kv apply` takes back or adopts. The text goes to stderr, because scripts read stdout. */
-import { noteCommand } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { shortList } from "../../import/pair.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { err, jsonLine, out } from "../../output/output.ts";
 import { writeJson, writeText } from "./writers.ts";
 import type { ReviewedPlan } from "../../../src/client/apply/apply.ts";
-import { proa } from "../../../src/lib/errors.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 
 /** Names each hotfix that the plan takes back. JSON has the fields of {@link hotfixesJson} instead. */
@@ -16,8 +14,6 @@ export function reportHotfixes(reviewed: ReviewedPlan, dryRun: boolean, context:
   for (const hotfix of hotfixes ?? []) err(`hotfix: ${escapeBytes(hotfix.key)} ${writeText(hotfix)}\n`);
   if (unadoptedCount > 0)
     context.output.note(`${unadoptedCount} unchanged keys count as hotfixes until the apply is repeated`);
-  if (hotfixes === null && dryRun)
-    noteCommand(["the plan cannot show hotfixes until the cluster is upgraded: ", proa`cluster upgrade`], context);
   if (adopted.length === 0) return;
   const keys = shortList(adopted.map(({ key }) => escapeBytes(key)));
   context.output.note(

@@ -20,13 +20,11 @@ import { jsonLine } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { commandHardLimits, isLargeValue } from "../../../src/wire/limits.ts";
-import { requireAnnotations } from "../../../src/client/last_write.ts";
 
 export async function edit(request: RequestOf<"kv edit">, context: Context): Promise<void> {
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "edit" });
   using client = libraryClient(context);
   const found = await client.get(key);
-  if (request.message !== undefined) await requireAnnotations(client, key, {}); // before the user has typed anything
   const original = found?.value ?? new Uint8Array();
   const directory = createTemporaryDirectory("proa-edit-");
   const path = join(directory, `value${/\.\w{1,16}$/.exec(request.key)?.[0] ?? ""}`); // the extension selects highlighting

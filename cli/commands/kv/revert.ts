@@ -38,7 +38,7 @@ import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { SentWrites } from "../../../src/client/sent_writes.ts";
 import { ProaError, type SuggestedCommand, nullIfFailed, proa } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
-import { deployedRevisions, requireAnnotations } from "../../../src/client/last_write.ts";
+import { deployedRevisions } from "../../../src/client/last_write.ts";
 
 /** The options that both commands have, and those that only a revert has. */
 type SpanRequest = Omit<WithPrefix<RequestOf<"kv diff">>, "keysOnly" | "exitCode"> &
@@ -85,7 +85,6 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   const deployed = request.asDeployment ? { selection, revision: span.from } : undefined;
   const annotation = { message: request.message, deployed };
   // A dry run and a revert without changes must fail too.
-  if (request.message !== undefined || request.asDeployment) await requireAnnotations(client, selection.start, {});
   const sent = new SentWrites();
   const store = revertStoreOf(client, {}, annotation, sent);
   const changes = differences(client, selection, span, { leases: true });
@@ -330,13 +329,8 @@ async function previousRevision(client: Client, key: Uint8Array, until: number, 
   const [latest, earlier] = (await client.history(key, { below: until + 1, limit: 2 })).versions;
   if (latest?.item && earlier?.item && Buffer.compare(latest.item.value, earlier.item.value) === 0) {
     const { revision } = latest;
-    const deployed = await deployedRevisions(client, { revision, keys: [{ key, modRevision: revision }] }, {}).catch(
-      (error: unknown) => {
-        if (error instanceof ProaError && error.code === "UPGRADE_NEEDED") return null; // nothing is adopted below that level
-        throw error;
-      },
-    );
-    if (deployed?.has(revision) === true) return earlier.revision - 1;
+    const deployed = await deployedRevisions(client, { revision, keys: [{ key, modRevision: revision }] }, {});
+    if (deployed.has(revision)) return earlier.revision - 1;
   }
   if (latest !== undefined) return latest.revision - 1;
   if (request.ignoreMissing === true) return until;

@@ -5,7 +5,7 @@ import { localTimeText } from "../../output/local_time.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { revisionAt } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
-import { withTimesAs } from "../../../src/lib/released_texts.ts";
+import { withTimesAs } from "../../../src/lib/message_text.ts";
 import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
 import { instantOf, type Moment } from "../../../src/lib/moment.ts";
 import type { TypedMoment } from "./time_options.ts";
@@ -38,7 +38,7 @@ export async function chosenRevision(
   if (rev !== undefined) throw usageError(`kv ${command.subcommand}`, "--at and --rev are mutually exclusive");
   try {
     const { revision, timeMs } = await revisionAt(clientOf(context), { moment: at, consistency });
-    return { revision, time: timeMs === null ? localMomentText(at) : localTimeText(timeMs) };
+    return { revision, time: localTimeText(timeMs) };
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "TIME_UNKNOWN") throw error;
     const { revision, reason } = error;

@@ -9,7 +9,6 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { nullIfFailed, ProaError } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/key_text.ts";
-import { isShortTxnLimit } from "../../lib/released_texts.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
 import { fingerprintOf, keyText, type RequestId } from "../../wire/mod.ts";
@@ -17,7 +16,6 @@ import { asDeployment, runAnnotated } from "../annotations.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
 import { txnOperation } from "../keys/txn.ts";
-import { requireAnnotations } from "../last_write.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { followingId } from "../repeats.ts";
 import { backoffMs } from "../retry.ts";
@@ -53,7 +51,7 @@ export interface ApplyRequest extends WantedKeys {
 /** A plan, and how it relates to the writes outside of deployments. */
 export interface ReviewedPlan {
   readonly plan: Plan;
-  /** The writes that its changes take back. Null if the cluster does not record deployments. */
+  /** The writes that its changes take back. Null if they could not be read after the write. */
   readonly hotfixes: readonly Conflict<Uint8Array>[] | null;
   /** The unchanged keys that it writes again, so that they count as deployed. */
   readonly adopted: readonly PlannedKey[];
@@ -118,7 +116,8 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
     if (after > until) throw futurePlanError(after, until);
     const conflicts = await conflictsIn(store, request, { after, until, options });
     if (conflicts.length > 0) return { kind: "conflict", revision: until, conflicts };
-    const { hotfixes, adoptable } = await reviewHotfixes(store, request, plan, options);
+    const hotfixes = await hotfixesIn(store, plan, options);
+    const adoptable = request.noAdopt === true ? [] : await adoptableIn(store, { plan, wanted: request }, options);
     const refusal = refusalOf(request, { plan, hotfixes });
     if (refusal !== null) return { kind: "refused", refusal, revision: until, plan, hotfixes, adopted: [] };
     const txn = plan.changes.length + adoptable.length === 0 ? emptyTxn : transactionOf(plan, adoptable);
@@ -141,44 +140,15 @@ function refusalOf(request: ApplyRequest, { plan, hotfixes }: Pick<ReviewedPlan,
   );
 }
 
-/** `hotfixes` is null if the cluster does not record deployments, and the request has no option that needs them. */
-async function reviewHotfixes(
-  store: OperationRunner,
-  request: ApplyRequest,
-  plan: Plan,
-  options: CallOptions,
-): Promise<Pick<ReviewedPlan, "hotfixes"> & { readonly adoptable: readonly PlannedKey[] }> {
-  const isRequired = request.message !== undefined || request.failOnHotfix === true;
-  try {
-    if (isRequired && plan.changes.length === 0) await requireAnnotations(store, request.prefix, options);
-    const hotfixes = await hotfixesIn(store, plan, options);
-    if (request.noAdopt === true) return { hotfixes, adoptable: [] };
-    return { hotfixes, adoptable: await adoptableIn(store, { plan, wanted: request }, options) };
-  } catch (error) {
-    if (isRequired || !(error instanceof ProaError) || error.reason !== "no_annotations") throw error;
-    return { hotfixes: null, adoptable: [] };
-  }
-}
-
 async function send(
   store: OperationRunner,
   prepared: Prepared,
   { request, id, options }: { readonly request: ApplyRequest; readonly id: RequestId | null } & Pick<Sent, "options">,
 ): Promise<TxnSummary> {
   const once = { id, fingerprint: fingerprintOfRequest(request) };
-  try {
-    if (prepared.kind !== "write") return await store.run(applyOperation(emptyTxn, once), options);
-    const annotated = { ...options, message: request.message, [asDeployment]: prepared.hotfixes !== null };
-    return await runAnnotated(store, applyOperation(prepared, once), annotated);
-  } catch (error) {
-    if (!(error instanceof ProaError) || !isShortTxnLimit(error)) throw error;
-    const problem =
-      "the node that received the request runs proa 0.5.0 or older, which compares and writes at most 128 keys at once";
-    throw new NotAppliedError("UPGRADE_NEEDED", `Cannot apply: ${problem}`, {
-      hint: "upgrade the nodes",
-      cause: error,
-    });
-  }
+  if (prepared.kind !== "write") return store.run(applyOperation(emptyTxn, once), options);
+  const annotated = { ...options, message: request.message, [asDeployment]: true };
+  return runAnnotated(store, applyOperation(prepared, once), annotated);
 }
 
 /** The hint of a refusal is of no use to a user who may not write, so the denial takes precedence. Writes nothing. */

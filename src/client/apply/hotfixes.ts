@@ -8,7 +8,7 @@ import { deployedRevisions, type LastWriteOptions, withHotfix } from "../last_wr
 import type { Conflict } from "./conflicts.ts";
 import { managedKeysOf, type Plan, type PlannedKey, type WantedKeys } from "./plan.ts";
 
-/** The hotfixes that the changes of `plan` would take back, in key order. Rejects as {@link withHotfix} does. */
+/** The hotfixes that the changes of `plan` would take back, in key order. */
 export async function hotfixesIn(
   store: OperationRunner,
   plan: Plan,

@@ -3,18 +3,20 @@
  * order. A write goes only to a node that reports that it is ready.
  */
 import { proa, ProaError } from "../../lib/errors.ts";
-import { withWaitedTime } from "../../lib/released_texts.ts";
+import { withWaitedTime } from "../../lib/message_text.ts";
 import { noEndpointError, unknownOutcome } from "../call_errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { Discovery } from "../discovery.ts";
 import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind } from "../retry.ts";
 import { exchange, endpointFailureOf, type Exchange, type HttpResponse, type HttpRequest } from "./exchange.ts";
-import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
+import { pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
 import type { Security } from "../security.ts";
-import { type ClusterChoice, type ClusterReport, clusterReportIn } from "../cluster_choice.ts";
+import { type ClusterChoice, type ClusterReport, clusterReportIn, lineageHeader } from "../cluster_choice.ts";
 import type { RouteName, AnyRouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody } from "../../api/types.ts";
+import { isNodeReport } from "../../api/node_status.ts";
+import { outdatedNodeError } from "../../api/outdated_node.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { jsonBody } from "./response_fields.ts";
 import { type Platform, systemPlatform, randomHex } from "../../runtime/platform.ts";
@@ -56,8 +58,8 @@ export interface ClientRequest extends HttpRequest {
   readonly operationName: string;
   /** Marks a write that may be retried after an unknown outcome, under this request id or a generated one. */
   readonly once?: { readonly id: string | undefined };
-  /** Compatibility (0.5.0): the error for a node that does not support this read, or null. Other endpoints are then tried. */
-  readonly asUpgradeError?: ((rejection: ProaError, endpoint: string) => ProaError | null) | undefined;
+  /** Keeps the request from an outdated node, which might accept it and omit fields of the response. */
+  readonly checksVersion?: boolean;
 }
 
 /** A request and what its attempts have shown so far. */
@@ -132,7 +134,7 @@ export class HttpClient {
 
   /** Calls a route of the table that responds with JSON. Throws as {@link read} and {@link write} do. */
   async call<R extends RouteName>(route: R, input: RouteInput<R>, operationName: string): Promise<ResponseBody<R>> {
-    const request = { ...requestOf(route, input), operationName };
+    const request = { ...requestOf(route, input), operationName, checksVersion: route !== "GET /api/status" };
     return jsonBody(await this.send(request, request.method === "GET" ? "read" : "write")) as ResponseBody<R>;
   }
 
@@ -325,6 +327,17 @@ export class HttpClient {
     return this.options.clusters?.failureOf(endpoint, this.reports.get(endpoint)) ?? null;
   }
 
+  /**
+   * Null unless the node that sent `response` is outdated. Only the status has the version, and it is not requested if
+   * the headers have the lineage, which no outdated node sends.
+   */
+  private async checkVersion(endpoint: string, response: HttpResponse): Promise<EndpointFailure | null> {
+    if (response.headers.get(lineageHeader)) return null;
+    const status = await this.tryCall(endpoint, "GET /api/status", {}, readAttemptMs);
+    const error = isNodeReport(status) ? outdatedNodeError(status) : null;
+    return error && { ...rejectionFailure(error), reason: "too old", isPermanent: true };
+  }
+
   /** Null if the write can be sent to `endpoint` now. */
   private async checkReady(endpoint: string, state: RequestState, limitMs: number): Promise<EndpointFailure | null> {
     const probe = await this.ask(endpoint, requestOf("GET /readyz", {}), limitMs);
@@ -336,6 +349,8 @@ export class HttpClient {
     if (error !== null) requireRetry(state, endpoint, { kind: "refused", error, isTransient: false });
     if (response.status !== 200)
       return rejectionFailure(parseServerError(response.body, response.status) ?? notReady(state.request, response));
+    const outdated = state.request.checksVersion === true ? await this.checkVersion(endpoint, response) : null;
+    if (outdated !== null) return outdated;
     const { rejectionMs } = state;
     if (this.remainingMs() < (rejectionMs === null ? sendMsMin : retryMsMin + 2 * rejectionMs)) return noTimeLeft;
     const cluster = clusterReportIn(response.headers);
@@ -371,9 +386,13 @@ export class HttpClient {
     if (foreign !== null) return foreign;
     const { status, headers } = result.response;
     const error = errorOf(result.response);
+    // A node rejects the parameters and routes that it does not know, and has then applied nothing.
+    const isUnknown = error?.code === "INVALID_REQUEST" || error?.reason === "unknown_route";
+    if (isUnknown || (kind === "read" && state.request.checksVersion === true)) {
+      const outdated = await this.checkVersion(endpoint, result.response);
+      if (outdated !== null) return outdated;
+    }
     if (error === null) return result.response;
-    const outdated = state.request.asUpgradeError?.(error, endpoint) ?? null;
-    if (outdated !== null) return { ...rejectionFailure(outdated), isPermanent: true };
     const isTransient =
       kind === "read"
         ? status === 503 || status === 504
@@ -421,7 +440,7 @@ function withTimeout(request: ClientRequest, timeoutMs: number): HttpRequest {
 function errorOf(response: HttpResponse): ProaError | null {
   if (response.status >= 200 && response.status < 300) return null;
   const error = parseServerError(response.body, response.status);
-  if (error !== null) return withSpacesUpgradeError(error, response);
+  if (error !== null) return error;
   return new ProaError(
     "INTERNAL",
     `Cannot read the response of ${response.endpoint}: HTTP ${response.status} without an error`,

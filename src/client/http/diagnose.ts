@@ -2,7 +2,7 @@
 import { ProaError } from "../../lib/errors.ts";
 import { upgradeFailed } from "../call_errors.ts";
 import { exchange, endpointFailureOf, type Sender } from "./exchange.ts";
-import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
+import { pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import { requestOf } from "../../api/build_request.ts";
@@ -32,6 +32,6 @@ export async function diagnose(
   if (refusal?.reason === "memory_limit") return { ...failureOfError(refusal), rejection: refusal };
   const error = [401, 403, 404].includes(status) ? parseServerError(body, status) : null;
   if (error === null) return status === 200 ? upgradeFailed : { cause: "rejected", reason: `HTTP ${status}` };
-  const rejection = withSpacesUpgradeError(error, { endpoint, path });
-  return { ...failureOfError(error), rejection, isPermanent: true, knowsLeader: Boolean(headers.get("x-proa-leader")) };
+  const knowsLeader = Boolean(headers.get("x-proa-leader"));
+  return { ...failureOfError(error), rejection: error, isPermanent: true, knowsLeader };
 }

@@ -93,7 +93,7 @@ export function txnOperation(txn: Txn, { large = false }: SizeOptions = {}): Ope
   const command = large ? encodeLarge(parts) : written(writeTxn, parts);
   const limits: CommandLimits = large ? commandHardLimits : defaultCommandLimits;
   requireValid(validateTxn(parts, (operation) => validateOperation(operation, limits), limits.txnOperationsMax));
-  // Compatibility (0.3.0): a node rejects the mark, so only a transaction that may need it has it.
+  // A marked transaction takes a frame of its own, so only a transaction that may need the mark has it.
   const longest = Math.max(compare.length, branches.then.length, branches.else.length);
   const isLarge = large && (longest > txnOperationsMax || isLargeValue(command));
   return {

@@ -1,6 +1,6 @@
 /** Read-modify-write by compare-and-set, and the arithmetic of counters. */
 import { assert } from "../../lib/assert.ts";
-import { featureLevels, isLargeValue, type RequestId } from "../../wire/mod.ts";
+import { isLargeValue, type RequestId } from "../../wire/mod.ts";
 import type { CallOptions, MessageOptions, OperationRunner, RepeatOptions } from "../calls.ts";
 import { followingId, requestIdOf } from "../repeats.ts";
 import { incrementOperation } from "./increment.ts";
@@ -84,9 +84,7 @@ export class Updater {
       const alone = this.repeatable(key, increment, id, options);
       const attempt: Attempt<readonly Sum[]> = (found, limits) => {
         close();
-        // Compatibility (0.2.0): below that level, a node may be unable to read the fingerprint.
-        const isRepeatable = id !== null || (increments.length === 1 && this.router.level >= featureLevels.origins);
-        return (isRepeatable ? alone : together)(found, limits);
+        return (increments.length === 1 ? alone : together)(found, limits);
       };
       batch = { increments, sums: this.enqueue(key, attempt, options).finally(close) };
       if (isShared) this.bursts.set(name, batch);

@@ -8,6 +8,7 @@ import { Discovery } from "../discovery.ts";
 import { nodeTimeoutMsMax } from "../retry.ts";
 import { diagnose } from "../http/diagnose.ts";
 import { parseNodeReport, type NodeReport } from "../../api/node_status.ts";
+import { outdatedNodeError } from "../../api/outdated_node.ts";
 import type { Security } from "../security.ts";
 import { endpointFailureIn, noResponse, RpcConnection, type RpcOutcome } from "./connection.ts";
 import { leaderUnknown, noAvailableNodeError, upgradeFailed } from "../call_errors.ts";
@@ -15,7 +16,7 @@ import { outcomeError } from "../outcomes.ts";
 import { type ClusterChoice, lineageUnknown, otherCluster, wrongClusterError } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { type History, historyOf } from "../history_pin.ts";
-import type { EndpointFailure } from "../../api/endpoints.ts";
+import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import { unpin } from "../../lib/pinned_endpoint.ts";
 import { pause } from "../../lib/sleep.ts";
 import { hasHostNames, resolveEndpoints } from "../host_names.ts";
@@ -46,15 +47,13 @@ const learningIntervalMs = 60_000;
 const learningTimeoutMs = 500;
 
 /** What a client knows about its connection. */
-export type ConnectionState = Pick<EndpointRouter, "level" | "outageError">;
+export type ConnectionState = Pick<EndpointRouter, "outageError">;
 
 /** Where a request goes. */
 export interface Route {
   readonly endpoint: string;
   readonly connection: RpcConnection;
   readonly history: History;
-  /** The newest feature level that the node's build supports. */
-  readonly knownLevel: number;
 }
 
 /** A request that waits for a route. */
@@ -164,11 +163,6 @@ export class EndpointRouter {
   /** The applied index in the latest response of any node. */
   get appliedIndex(): number {
     return this.lastAppliedIndex;
-  }
-
-  /** The feature level that the current node reported when it was chosen. Levels only rise. */
-  get level(): number {
-    return this.current?.report.level?.agreed ?? 0;
   }
 
   /** Records a response from `endpoint`. Starts a search if the response names a different leader. */
@@ -378,8 +372,7 @@ export class EndpointRouter {
     const report = this.parseProbe(endpoint, outcome);
     if (!("reason" in report)) {
       failures.delete(endpoint);
-      const knownLevel = report.level?.known ?? 0;
-      this.candidates.push({ endpoint, connection, history: historyOf(report), knownLevel, report, elapsedMs });
+      this.candidates.push({ endpoint, connection, history: historyOf(report), report, elapsedMs });
       // An endpoint of another cluster may be the first to respond, and the leader may respond before a majority does.
       const isLeader = (candidate: Candidate): boolean =>
         candidate.report.role === "leader" && this.options.clusters.isSettled(candidate.report);
@@ -405,6 +398,8 @@ export class EndpointRouter {
     const { clusters, clusterId } = this.options;
     const rejection = wrongClusterError(clusterId, unpin(endpoint).endpoint, report);
     if (rejection !== null) return { ...otherCluster, rejection, isPermanent: true };
+    const outdated = outdatedNodeError(report);
+    if (outdated !== null) return { ...failureOfError(outdated), rejection: outdated, isPermanent: true };
     clusters.record(endpoint, report);
     // Without a lineage, nothing would keep running work out of an unrelated cluster.
     if (report.lineage) clusters.recordMembers(report, report.servers.length);

@@ -7,7 +7,6 @@ import {
   type ChangesPosition,
   type ChangesQuery,
   type ChangesResponse,
-  featureLevels,
   rangeKeyText,
   throwIfInvalid,
   validateRange,
@@ -101,10 +100,8 @@ export class SharedPolls {
       get isWaiting() {
         return poll.members > 0 && !closing.aborted;
       },
-      onRoute({ endpoint, connection, history, knownLevel }) {
-        const authors = knownLevel >= featureLevels.authors;
-        const annotations = knownLevel >= featureLevels.annotations;
-        const body = written(writeChanges, { start, end, previous, only, from, authors, annotations });
+      onRoute({ endpoint, connection, history }) {
+        const body = written(writeChanges, { start, end, previous, only, from, authors: true, annotations: true });
         const header = { kind: "watch", consistency: "stale", hops: 0, group: 0, timeoutMs, count: 1 } as const;
         const onOutcome = (outcome: RpcOutcome): void => {
           remove();

@@ -1,5 +1,6 @@
 /** Settings and versions that differ between nodes. */
 import { type NodeReport, keyOf } from "../../api/node_status.ts";
+import { isOutdated } from "../../api/outdated_node.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding, Fix, Severity } from "../finding.ts";
 import { restartWith } from "../fixes.ts";
@@ -106,6 +107,15 @@ export function agreementFindings(examination: Examination): readonly Finding[] 
       ];
     },
   );
+}
+
+/** Nodes that are older than the previous release. Beside such a node, the checks have only the statuses. */
+export function outdatedFindings({ reports }: Examination): readonly Finding[] {
+  return [...Map.groupBy(reports.filter(isOutdated), ({ version }) => version)].map(([version, group]) => {
+    const nodes = group.map(({ node_id }) => node_id);
+    const message = `proa ${version} on ${nodesText(nodes)} is too old for this version, so most checks were skipped; upgrade the cluster one release at a time`;
+    return { severity: "warning", check: "versions", nodes, here: false, message, command: proa`cluster status` };
+  });
 }
 
 /** A level that every member supports, but that the cluster has not agreed on. */

@@ -1,14 +1,6 @@
 /** Alarms that the nodes have raised. */
-import {
-  type Alarm,
-  blocksWrites,
-  causeOfAlarm,
-  corruptDatabaseText,
-  dataToDrop,
-  refillAdvice,
-} from "../../lib/alarms.ts";
+import { type Alarm, blocksWrites, corruptDatabaseText, dataToDrop, refillAdvice } from "../../lib/alarms.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
-import { featureLevels } from "../../wire/level.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding, Fix } from "../finding.ts";
 import { directoryOf, restartWith } from "../fixes.ts";
@@ -23,7 +15,6 @@ interface Advice extends Fix {
 /** The suggested memory limit is twice the size of the process, rounded up to a multiple of this. */
 const limitStepMiB = 512;
 /** Moves large values out of memory. */
-const upgradeCommand = proa`cluster upgrade`;
 
 export function alarmFindings(examination: Examination): readonly Finding[] {
   return examination.view.alarms.map((alarm) => {
@@ -41,7 +32,7 @@ function historyText({ history_suffices: suffices }: Alarm): string {
 }
 
 function capacityAdvice(examination: Examination, alarm: Alarm): Advice {
-  const cause = causeOfAlarm(alarm);
+  const { cause } = alarm;
   if (cause === "manual_alarm") {
     const effect = "puts are rejected until then; first raise a quota that was exceeded";
     return { check: "disk_space", effect, command: "etcdctl alarm disarm" };
@@ -59,14 +50,14 @@ function capacityAdvice(examination: Examination, alarm: Alarm): Advice {
   return {
     check: room.check,
     effect: `${effect}, or delete keys (and compact, if that is not automatic)`,
-    command: room.command === upgradeCommand ? upgradeCommand : proa`kv del ${space} --prefix PREFIX`,
+    command: proa`kv del ${space} --prefix PREFIX`,
   };
 }
 
 /** How to clear a disk or memory alarm without giving up data. The effect completes "until you". */
 function roomAdvice(examination: Examination, alarm: Alarm): Advice {
   const { kind, node } = alarm;
-  const cause = causeOfAlarm(alarm);
+  const { cause } = alarm;
   if (kind === "NOSPACE") {
     const command = diskUsageCommand(examination, node);
     return { check: "disk_space", effect: "free disk space on its host", command, runsOn: [node] };
@@ -74,9 +65,6 @@ function roomAdvice(examination: Examination, alarm: Alarm): Advice {
   const check = "memory";
   if (cause === "key_names_too_large") return { check, effect: "move keys to another space", command: proa`space ls` };
   const effect = "raise the limit, and that of the node's container or systemd unit if it has one";
-  const canUpgrade = (examination.leader?.level?.agreed ?? Infinity) < featureLevels.segments;
-  if (cause === "data_too_large" && canUpgrade && alarm.deletion_suffices !== false)
-    return { check, effect, command: upgradeCommand };
   const residentMiB = (examination.machines.get(node)?.memory?.resident_bytes ?? 0) / 2 ** 20;
   const limitMiB = limitStepMiB * Math.max(1, Math.ceil((2 * residentMiB) / limitStepMiB));
   return { check, effect, ...restartWith(examination, node, { flags: ["--memory-limit", `${limitMiB}MiB`] }) };

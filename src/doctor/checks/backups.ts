@@ -7,9 +7,7 @@ import { type Hint, proa } from "../../lib/errors.ts";
 
 export function backupFindings({ backup, isManaged }: Examination): readonly Finding[] {
   if (!backup) return [];
-  const { state, last, error, to } = backup;
-  // Compatibility (0.2.0): this field is absent.
-  const { recipients = [] } = backup as Partial<typeof backup>;
+  const { state, last, error, to, recipients } = backup;
   const span = durationText(backup.age_ms ?? 0, "words");
   const age = last === null ? "no verified backup is recorded" : `the last verified backup is ${span} old`;
   const findings: Finding[] = [];
@@ -25,7 +23,7 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
       proa`cluster set backup_to=NEW_ADDRESS`,
     );
   if (backup.unpruned !== undefined) add(backup.unpruned, proa`backup ls`);
-  // Only a schedule of an earlier release can lack both.
+  // Format (0.6.0): a stored schedule can lack both.
   if (isManaged && to !== null && recipients.length === 0 && backup.encryption_declined !== true) {
     const command = encryptedWith(proa`cluster set`);
     add("scheduled backups are not encrypted, and they contain the key of the cluster's CA", command);

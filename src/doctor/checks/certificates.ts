@@ -68,7 +68,7 @@ export function certificateFindings(examination: Examination): readonly Finding[
   ];
 }
 
-/** Leaves out the certificate that has its own finding. Compatibility (0.5.0): these findings leave the exit code at 0. */
+/** Leaves out the certificate that has its own finding. These findings leave the exit code at 0. */
 function clientFindings(
   { expiringCertificates = [], isManaged }: Examination,
   reported: Examination["ownCertificate"],

@@ -3,7 +3,8 @@ import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import { type Hint, proa, type ProaError } from "../../lib/errors.ts";
 import { type NodeRow, recoveredText, stallOf } from "../../api/cluster_view.ts";
 import { spacesText } from "../../api/status_notes.ts";
-import { type Examination, isReplica } from "../examination.ts";
+import { isReplica } from "../../api/node_status.ts";
+import type { Examination } from "../examination.ts";
 import type { Finding, Fix } from "../finding.ts";
 import {
   kernelLogCommand,

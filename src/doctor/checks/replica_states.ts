@@ -1,5 +1,6 @@
 /** Compares the states of `proa/raft` replicas. The nodes of the store compare theirs continuously, and raise an alarm. */
-import { type Examination, isReplica } from "../examination.ts";
+import { isReplica } from "../../api/node_status.ts";
+import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { nodesText } from "../../lib/phrases.ts";
 import { proa } from "../../lib/errors.ts";

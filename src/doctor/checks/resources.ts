@@ -7,7 +7,6 @@ import { forShell, quoteLine } from "../../lib/shell_quote.ts";
 import { sizeText } from "../../lib/size.ts";
 import { nodesText } from "../../lib/phrases.ts";
 import { marginInodesOf } from "../../lib/file_system_size.ts";
-import { releasedHintParts } from "../../lib/released_texts.ts";
 import { proa } from "../../lib/errors.ts";
 
 /** What a node needs besides room for its log and snapshots to grow, and for its values in a received snapshot. Bytes. */
@@ -74,8 +73,7 @@ function fileFindings({ nodes, here, machine, text }: MachineGroup): readonly Fi
   ];
   return (machine.files?.problems ?? []).map((problem) => {
     const message = `${text} ${problem.is_value === true ? "cannot read some values" : "cannot use a file that it needs"}: ${problem.message}`;
-    // Compatibility (0.6.0): nodes send only the text of the hint.
-    const command = problem.hint_parts ?? (problem.hint === null ? repair : releasedHintParts(problem.hint));
+    const command = problem.hint_parts ?? repair;
     return { severity: "warning", check: "files", nodes, here, message, command, runsOn: nodes };
   });
 }

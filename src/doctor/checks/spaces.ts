@@ -18,8 +18,6 @@ export function spaceFindings({
   leader,
   reports,
 }: Pick<Examination, "spaces" | "view" | "leader" | "reports">): readonly Finding[] {
-  const onOlderBuild = leader?.health === undefined ? spaces.filter((space) => space.leader === null) : [];
-  const unavailable = [...view.unavailable_spaces, ...onOlderBuild.map(({ name }) => name)];
   const full = spaces.filter(
     ({ bytes, quota_bytes: quota }) => quota !== null && (bytes ?? 0) >= quotaWarningShare * quota,
   );
@@ -27,7 +25,9 @@ export function spaceFindings({
   const stalledVoterOf = (name: string): number | undefined =>
     spaces.find((space) => space.name === name)?.voters.find((id) => stallOf(id, reports) !== null);
   return [
-    ...[...Map.groupBy(unavailable, stalledVoterOf)].map(([stalled, names]) => unavailableFinding(names, stalled)),
+    ...[...Map.groupBy(view.unavailable_spaces, stalledVoterOf)].map(([stalled, names]) =>
+      unavailableFinding(names, stalled),
+    ),
     ...moving,
     ...unmovedSpacesOf(reports).map((unmoved): Finding => {
       const command = proa`space set ${unmoved.names[0] ?? "NAME"} --voters IDS`;

@@ -32,7 +32,7 @@ import type { PkiDirectory } from "./pki_directory.ts";
 import { wrapFileErrors } from "../../storage/mod.ts";
 import type { Json } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
-import { withWaitedTime } from "../../lib/released_texts.ts";
+import { withWaitedTime } from "../../lib/message_text.ts";
 import { hideSecrets, secretsIn } from "../../lib/secrets.ts";
 import { rotationLine } from "../../lib/rotation_advice.ts";
 

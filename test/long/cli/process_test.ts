@@ -128,16 +128,6 @@ describe("kv", () => {
       );
     }));
 
-  test("--at against a node of 0.2.0 asks for an upgrade", async () => {
-    const message = 'Cannot read the request: unknown query parameter "at"';
-    const rejection = refusal(400, { code: "INVALID_REQUEST", exit: 2, message });
-    await withStub(answering(rejection), async (run) => {
-      const { status, stdout, stderr } = await run("kv get a --at 1m");
-      expect([status, stdout]).toEqual([3, ""]);
-      expect(stderr).toContain("upgrade every node");
-    });
-  });
-
   test("get of a missing key exits with 5", async () => {
     const missing = refusal(404, { code: "NOT_FOUND", exit: 5, message: "Cannot get: there is no such key" });
     await withStub(answering(missing), async (run, { endpoint }) => {

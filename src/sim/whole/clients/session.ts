@@ -28,7 +28,7 @@ import { type GrpcStatus, grpcCodes } from "../../../net/http2/mod.ts";
 import { spaceHeader } from "../../../protocols/etcd/clients.ts";
 import { pathInSpace } from "../../../api/space_path.ts";
 import type { WholeNode } from "../world/whole_node.ts";
-import { releasedEtcdCode } from "../../../lib/released_texts.ts";
+import { codeOfEtcdMessage } from "../../../lib/message_text.ts";
 import { pause } from "../../../lib/sleep.ts";
 import { assert } from "../../../lib/assert.ts";
 
@@ -278,6 +278,6 @@ export function passwordWith(user: string, digest: Uint8Array = simDigest(user))
 
 export function errorOfStatus(status: GrpcStatus | null): ProaError {
   if (status === null) return new ProaError("OUTCOME_UNKNOWN", "connection lost");
-  const code = status.code === grpcCodes.internal ? "INTERNAL" : (releasedEtcdCode(status.message) ?? "NO_LEADER");
+  const code = status.code === grpcCodes.internal ? "INTERNAL" : (codeOfEtcdMessage(status.message) ?? "NO_LEADER");
   return new ProaError(code, status.message);
 }
