@@ -5,7 +5,7 @@
 import { touchesLeases } from "../auth/permission_checks.ts";
 import { Rights } from "../auth/rights.ts";
 import type { Rules } from "../auth/rules.ts";
-import { ProaError } from "../lib/errors.ts";
+import type { ProaError } from "../lib/errors.ts";
 import { reportInternalError } from "../net/http/failure_boundary.ts";
 import { type Clock, firstReadOnly, type LeaseIndex, type NodeService } from "../store/groups/mod.ts";
 import {
