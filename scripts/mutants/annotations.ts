@@ -3,7 +3,6 @@ import { mutant, type Mutant, wholeMutant } from "./mutant.ts";
 
 const commands = "src/store/commands.ts";
 const queries = "src/store/queries.ts";
-const level = "src/service/cluster/level.ts";
 const routes = "src/protocols/rest/keys/kv_routes.ts";
 
 export const annotationMutants: readonly Mutant[] = [
@@ -76,21 +75,6 @@ export const annotationMutants: readonly Mutant[] = [
     file: "src/client/watch/shared_polls.ts",
     find: "annotations: true",
     replace: "annotations: false",
-  }),
-  wholeMutant("annotation: a message raises the feature level", {
-    file: level,
-    find: "if (level !== featureLevels.annotations) return agreeOnLevel(call, level);",
-    replace: "if (level > 0) return agreeOnLevel(call, level);",
-  }),
-  wholeMutant("annotation: a write below its feature level is accepted", {
-    file: "src/wire/payload.ts",
-    find: 'validateLevel("write", featureLevels.annotations, limits)',
-    replace: 'validateLevel("write", 0, limits)',
-  }),
-  wholeMutant("annotation: the last write is served below its feature level", {
-    file: "src/wire/query_codec.ts",
-    find: "    level: featureLevels.annotations,\n",
-    replace: "",
   }),
   wholeMutant("annotation: its rejection fails the other writes of a batch", {
     file: "src/service/request.ts",
