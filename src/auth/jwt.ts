@@ -15,9 +15,7 @@ export interface JwtOptions {
 export interface JwtClaims {
   readonly name: string;
   readonly revision: number;
-  /**
-   * The cluster that issued the token. Tokens of other programs name none. Compatibility (0.3.0): nor do those of proa.
-   */
+  /** The cluster that issued the token. Tokens of other programs name none. */
   readonly clusterId: string | undefined;
   /** Milliseconds since 1970. */
   readonly expiresAt: number;

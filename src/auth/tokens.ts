@@ -19,7 +19,7 @@ const storedClaims = fields({
   /** See {@link User}. A later password change invalidates the token. */
   since: u53,
   name: shortText,
-  /** If set, each use keeps the token valid for this many milliseconds. Compatibility (0.1.0): nodes ignore it. */
+  /** If set, each use keeps the token valid for this many milliseconds. */
   idleMs: codec<number | undefined>(
     (writer, idleMs) => idleMs !== undefined && writer.u53(idleMs),
     (reader) => (reader.remaining > 0 ? reader.u53() : undefined),

@@ -28,7 +28,7 @@ export function isRecordedProcess({ pid, startedAt }: NodeFile): boolean {
 
 /** Stops a node gracefully, even if it is paused. False if it still runs at `deadline` (on `performance.now`). */
 export async function stopNode({ pid }: { readonly pid: number }, deadline: number): Promise<boolean> {
-  // On Windows, SIGTERM kills. Compatibility (0.5.0): its nodes accept no request, and so are killed.
+  // On Windows, SIGTERM kills. It is the fallback there for a process that accepts no stop request.
   if (windows?.requestStop(pid) === true) return waitForExit(pid, deadline);
   return !signalProcess(pid, "SIGTERM") || !signalProcess(pid, "SIGCONT") || (await waitForExit(pid, deadline));
 }

@@ -1,6 +1,4 @@
-/**
- * The errors with which alarms reject requests. Compatibility (0.1.0): they use the codes that those clients handle.
- */
+/** The errors with which alarms reject requests. */
 import { type Alarm, dataToDrop } from "../lib/alarms.ts";
 import { type Hint, proa, ProaError } from "../lib/errors.ts";
 

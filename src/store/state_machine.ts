@@ -88,7 +88,7 @@ export interface KeyValueStore {
   readonly retained: RetainedChanges;
   readonly keyCount: number;
   /**
-   * The cluster's agreed feature level. Data up to this level may be written even if older builds cannot read it
+   * The cluster's agreed feature level. Data up to this level may be written even if other builds cannot read it
    * (src/wire/level.ts).
    */
   readonly level: number;

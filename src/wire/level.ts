@@ -19,7 +19,7 @@ export const featureLevels = {
   etcd: 4,
   /** Requests with an id that carry their fingerprint and their owner in a field. */
   origins: 4,
-  /** Backup settings that an older leader would ignore: recipients, and daily and weekly retention. */
+  /** Further backup settings: recipients, and daily and weekly retention. */
   encryption: 5,
   /** The records of a CA rotation. */
   rotation: 5,
@@ -29,9 +29,9 @@ export const featureLevels = {
   segments: 7,
   /** The leader's eviction of stored responses. */
   eviction: 8,
-  /** Revoked client certificates, which an older node would accept. */
+  /** Revoked client certificates. */
   revocation: 8,
-  /** The setting that replaces a silent voter by a spare, which an older leader would ignore. */
+  /** The setting that replaces a silent voter by a spare. */
   spares: 8,
   /** The messages with which a replica fetches one corrupt value or entry from its peers. */
   copies: 8,

@@ -98,7 +98,7 @@ export function lockOf(name: string, queue: readonly LockKey[], holdersMax?: num
   const common = holdersMax ?? entries.find(({ limit }) => limit !== null)?.limit ?? 1;
   const holders: LockEntry[] = [];
   const waiters: LockEntry[] = [];
-  // Clients up to 0.7.0 compare their position with their own limit, even if the clients disagree.
+  // Compatibility (0.7.0): its clients compare their position with their own limit, even if the clients disagree.
   for (const [at, { entry, limit }] of entries.entries()) (at < (limit ?? common) ? holders : waiters).push(entry);
   return { name, holdersMax: common, holders, waiters };
 }
@@ -114,7 +114,10 @@ export function entryKey(
   return holders === null ? `${prefix}${lease}` : `${prefix}holders-${holders}/${lease}`;
 }
 
-/** The number of holders that an entry allows. Null for the mutex of an etcd client, and for a custom value up to 0.7.0. */
+/**
+ * The number of holders that an entry allows. Null for the mutex of an etcd client.
+ * Format (0.7.0): also null for an entry with a custom value.
+ */
 export function recordedHolders(entry: LockKey): number | null {
   return readEntry(entry).limit;
 }

@@ -72,7 +72,7 @@ export class NodeTls {
         checkLoadable(own, paths);
       } catch (error) {
         if (this.found !== null) throw error; // a reload keeps the previous files
-        // Compatibility (0.6.0): a node starts with such a certificate, which it may never need.
+        // A node starts with such a certificate, which it may never need.
         isUnloadable = true;
       }
       this.found = found;

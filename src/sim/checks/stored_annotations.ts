@@ -11,7 +11,7 @@ import { show } from "./matches.ts";
 /** `store` is the first store that has applied entry `index`. State hashes cover the other nodes. */
 export function checkStoredAnnotations(store: Store, reference: Reference, index: Index): void {
   if (reference.annotatedIndex === 0) return;
-  // The level selects the format of images, which an older build must reject.
+  // The level selects the format of images, which a build without that level must reject.
   check(store.level >= featureLevels.annotations, "I17", () => `a store with annotations is at level ${store.level}`);
   const after = Math.max(reference.revisionAt(index - 1), reference.store.compactedRevision);
   for (const { key, revision, annotation } of reference.store.changesAfter(after)) {

@@ -38,7 +38,7 @@ export async function upgradeCluster(cluster: WholeCluster): Promise<void> {
   const absent = hosts.length > 2 && happens(random, 0.5) ? pick(random, hosts) : null;
   if (absent !== null) cluster.failPermanently(absent);
   const present = sample(random, hosts, hosts.length).filter((host) => host !== absent);
-  // Older nodes are either replaced all at once, or go through the previous release.
+  // Nodes below the floor are either replaced all at once, or go through the previous release.
   if (isTooOld) for (const host of present) install(cluster, host, pick(random, ["previous", "current"] as const));
   for (const host of present) {
     install(cluster, host, "current");
@@ -56,7 +56,7 @@ export async function upgradeCluster(cluster: WholeCluster): Promise<void> {
   await stopWriting();
 }
 
-/** A node of this build must end beside older nodes, and leave the cluster as it was. */
+/** A node of this build must end beside nodes below the floor, and leave the cluster as it was. */
 async function skipRelease(cluster: WholeCluster, host: Host): Promise<void> {
   let hasExited = false;
   const usual = cluster.onExit;
