@@ -1,5 +1,6 @@
 /** What may not be written, and where: the names of runtimes, clocks and chance in pure folders, ways out of the types. */
 import ts from "typescript";
+import { previousRelease } from "../../src/wire/mod.ts";
 import { lineOf, type Source, type Violation } from "./project.ts";
 
 /** Deterministic folders: the simulator runs them with a clock and with chance of its own. */
@@ -51,20 +52,27 @@ export function checkCode(source: Source): readonly Violation[] {
   return [...found, ...untaggedNotes(source)];
 }
 
-/** These files describe feature levels and runtimes in general. */
-const describesVersions = /^src\/(sim\/|runtime\/|.*\/level\.ts|store\/(state_machine|groups\/config)\.ts)/;
-const tagAdvice = 'name the release: "Format (0.x.0):" for stored data, or "Compatibility (0.7.0):"';
+const releaseTag = /(Format|Compatibility) \((\d+\.\d+\.\d+)\)/g;
+const earlierRelease = /\b(older|released) (build|node|leader|client|release)s?\b|(?<![\w.])0\.[1-9]\d*\.0(?!\.?\d)/i;
+const tagAdvice = `name the release: "Format (0.x.0):" for stored data, or "Compatibility (${previousRelease}):"`;
 
 /**
  * A comment about an earlier release carries a tag. `Format (0.x.0):` marks a reader of stored data, which stays.
- * `Compatibility (0.x.0):` marks code for programs of that release, which goes when their support ends.
+ * `Compatibility (0.x.0):` marks code for programs of the previous release, which goes after the next release.
  */
 function untaggedNotes({ path, text }: Source): readonly Violation[] {
-  if (describesVersions.test(path)) return [];
-  return [...text.matchAll(/\/\*\*[^]*?\*\/|(?:(?<=^|\s)\/\/ .*\n *)+/g)]
-    .filter(([comment]) => /\b(older|released) (build|node|leader|client|release)s?\b/i.test(comment))
-    .filter(([comment]) => !/(Format|Compatibility) \(\d+\.\d+\.\d+\)/.test(comment))
-    .map(({ index }) => `${path}:${text.slice(0, index).split("\n").length}: ${tagAdvice}`);
+  return [...text.matchAll(/\/\*\*[^]*?\*\/|(?:(?<=^|\s)\/\/ .*\n *)+/g)].flatMap(({ 0: comment, index }) => {
+    const problem = problemOfNote(comment);
+    return problem === null ? [] : `${path}:${text.slice(0, index).split("\n").length}: ${problem}`;
+  });
+}
+
+function problemOfNote(comment: string): string | null {
+  const tags = [...comment.matchAll(releaseTag)];
+  const expired = tags.find(([, kind, release]) => kind === "Compatibility" && release !== previousRelease);
+  if (expired !== undefined)
+    return `only programs of ${previousRelease} are supported: delete the code for ${expired[2]}`;
+  return tags.length === 0 && earlierRelease.test(comment) ? tagAdvice : null;
 }
 
 /** Tests start children through one helper, and do not copy their own environment. */
