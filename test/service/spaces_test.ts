@@ -363,6 +363,7 @@ test("a completed move reports the new voters, even through a node whose replica
 test("a node whose commit note predates a space never answers that the space does not exist", () =>
   inVirtualTime({}, async (scene) => {
     const { cluster, client, world, follower } = scene;
+    await world.sleep(100); // the first commit note is written
     await client.admin.createSpace({ name: "app" });
     await scene.newSession({ space: "app" }).library.put("k", "v");
     await world.sleep(100);
