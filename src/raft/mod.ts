@@ -78,6 +78,6 @@ export type { RaftState } from "./state.ts";
 export { checkState, checkStep, summarizeState, type StateSummary } from "./invariants.ts";
 export { awaitedVoters, partnerOf, unknownFloor } from "./commit_floor.ts";
 export { isUpToDate } from "./log_order.ts";
-export { majority, quorumValue } from "./quorum.ts";
+export { majority } from "./quorum.ts";
 export { expectsHealthyLeader, isRepairable, isSnapshotWanted } from "./repair.ts";
 export { MembershipHistory } from "./membership_history.ts";

@@ -1,9 +1,10 @@
 /** Raises the feature level, after which the log may hold entries that a build without that level cannot read. */
 import { requestOf } from "../../api/build_request.ts";
+import { spareVoters } from "../../api/cluster_view.ts";
 import { written } from "../../lib/byte_writer.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { listText, nodesWith } from "../../lib/phrases.ts";
-import { type NodeId, quorumValue } from "../../raft/mod.ts";
+import type { NodeId } from "../../raft/mod.ts";
 import { floorLevel, readResult, supportedLevel, writeLevel } from "../../wire/mod.ts";
 import { auditChange } from "../access/audit.ts";
 import { awaitApplied, type Call, catchUp, inDefaultSpace, submitHere } from "../call.ts";
@@ -92,7 +93,8 @@ function checkMembers({ context: { node } }: Call, members: readonly MemberStatu
   if (old.length > 0)
     throw refusal(`${membersThatRun(old)} an older build, which could not read the log from then on`, "upgrade", false);
   const silent = silentMembers(members);
-  const hasQuorum = quorumValue(node.status(groupZero).members, (id) => (silent.includes(id) ? 0 : 1)) === 1;
+  const responding = members.map(({ id }) => id).filter((id) => !silent.includes(id));
+  const hasQuorum = spareVoters(node.status(groupZero).members, responding) >= 0;
   if (silent.length === 0 || (level === floorLevel && hasQuorum)) return;
   throw refusal(`${nodesWith(silent, "does", "do")} not respond, and may run an older build`, "start", true);
 }
