@@ -18,6 +18,7 @@ import {
   topLevelFiles,
   type OfflineSegments,
 } from "../storage/mod.ts";
+import { recordPlainEncoding } from "../server/replica/value_encoding.ts";
 import { endSavedRotation, markCaInherited } from "./restored_ca.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -90,6 +91,8 @@ export async function recoverDirectory(
       if (hadOtherMembers(survivor)) markCaInherited(store);
       inheritLineage(store, survivor.identity.clusterId);
       recordRecovery(store, survivor.identity.clusterId);
+    } else {
+      recordPlainEncoding(directory, survivor.membership);
     }
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));

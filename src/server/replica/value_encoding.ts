@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import type { NodeReport } from "../../api/node_status.ts";
-import type { NodeId } from "../../raft/mod.ts";
+import type { Membership, NodeId } from "../../raft/mod.ts";
 import type { MachineNode } from "../../raft_app/mod.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
 import type { PeerApi } from "../../service/routing/peer_api.ts";
@@ -22,6 +22,23 @@ const surveyPauseMs = { min: 50, max: 10_000 };
 /** Null if the directory has no record. Throws DATA_CORRUPT. */
 export function readCodecRecord(data: string): z.infer<typeof record> | null {
   return readStateJson(join(data, codecFile), record);
+}
+
+/** Records a plain encoding that only `membership` reveals. Call it before that membership is replaced. */
+export function recordPlainEncoding(data: string, membership: Membership): void {
+  if (isUnrecordedPlain(data, membership)) writeCodecRecord(data, false);
+}
+
+/**
+ * Format (0.2.0): a directory has neither a codec record nor a security file. A new or restored directory lacks both too,
+ * but no leader has recorded the directories of its members.
+ */
+function isUnrecordedPlain(data: string, { directories }: Membership): boolean {
+  return directories.length > 0 && ![codecFile, securityFile].some((name) => existsSync(join(data, name)));
+}
+
+function writeCodecRecord(data: string, isExact: boolean | null): void {
+  writeStateFile(join(data, codecFile), `${JSON.stringify({ format: 1, exact_values: isExact })}\n`);
 }
 
 export class ValueEncoding {
@@ -61,14 +78,11 @@ export class ValueEncoding {
   private recorded(): boolean | null {
     const stored = readCodecRecord(this.data);
     if (stored !== null) return stored.exact_values;
-    // Format (0.2.0): a directory has neither that record nor a security file. A new or restored directory
-    // lacks both too, but no leader has recorded the directories of its members.
-    const { membership } = this.node.group.raft.view;
-    return membership.directories.length > 0 && !existsSync(join(this.data, securityFile)) ? false : null;
+    return isUnrecordedPlain(this.data, this.node.group.raft.view.membership) ? false : null;
   }
 
   private store(isExact: boolean | null): void {
-    writeStateFile(join(this.data, codecFile), `${JSON.stringify({ format: 1, exact_values: isExact })}\n`);
+    writeCodecRecord(this.data, isExact);
     this.isDecided = isExact !== null;
     if (isExact === null) this.node.holdCommands();
     else this.node.setExactValues(isExact);
