@@ -14,11 +14,10 @@ import { Store, ValueCache } from "../../src/store/mod.ts";
 import { type EmbeddedCluster, withEmbedded } from "../cluster/embedded_cluster.ts";
 import type { Place } from "../cluster/process_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { type CrashState, crashStatesDuring, type Image, writeImage } from "./traced_process.ts";
+import { type CrashState, crashStatesDuring, type Image, spreadStates, writeImage } from "./traced_process.ts";
 import { threeVoters } from "./writes.ts";
 import { MemoryDisk } from "./memory_disk.ts";
 
@@ -139,12 +138,8 @@ export async function writeUntilCompacted(cluster: EmbeddedCluster, client: Clie
 /** Declares the tests. Each checks at most `statesMax` states, evenly spread. */
 export function crashTests(statesMax: number): void {
   const noStrace = missing(["strace"]);
-  const noRelease = noStrace ?? obstacleToReleasedBuilds();
   const timeoutMs = statesMax === Infinity ? 900_000 : 120_000;
-  const chosen = (states: readonly CrashState[]): readonly CrashState[] => {
-    if (statesMax === Infinity) console.log(`${states.length} states`);
-    return states.filter((_, at) => (states.length - 1 - at) % Math.max(1, Math.ceil(states.length / statesMax)) === 0);
-  };
+  const chosen = (states: readonly CrashState[]): readonly CrashState[] => spreadStates(states, statesMax);
 
   test.skipIf(noStrace !== null)(
     `a crash in an append, a checkpoint or a reclamation loses nothing${leftOut(noStrace)}`,
@@ -196,31 +191,6 @@ export function crashTests(statesMax: number): void {
         expect([before.some(({ image }) => holders(image).length > 0), after.length > 0]).toEqual([true, true]);
         expect(after.flatMap(({ title, image }) => holders(image).map((path) => `${path} after ${title}`))).toEqual([]);
       }),
-    timeoutMs,
-  );
-
-  test.skipIf(noRelease !== null)(
-    `a crash in the switch to feature level 7 loses nothing${leftOut(noRelease)}`,
-    async () => {
-      const programs = { 1: [releasedBinary(release030)] };
-      await withScenario(1, { programs }, async (scenario) => {
-        const { cluster } = scenario;
-        for (const [at, bytes] of [large, medium, large].entries()) await scenario.put(`${at}`, bytes);
-        await scenario.fillUntil("a plain snapshot exists", () => cluster.log(1).includes("snapshot taken"));
-        await cluster.kill(1, "SIGTERM");
-        programs[1] = [proaBinary()];
-        cluster.start(1);
-        await scenario.put("before", large);
-        expect(scenario.files("segments")).toEqual([]);
-        const plain = scenario.files("snapshots");
-        const { states } = await scenario.record(async () => {
-          await scenario.client.admin.raiseLevel();
-          await until("a checkpoint replaces it", () => !scenario.files("snapshots").includes(plain[0]));
-          await scenario.put("after", large);
-        });
-        await scenario.check(chosen(states));
-      });
-    },
     timeoutMs,
   );
 

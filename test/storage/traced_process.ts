@@ -88,6 +88,8 @@ class TrackedDirectory {
       readSync(file.descriptor, bytes, 0, bytes.length, 0);
       if (!bytes.equals(file.bytes)) file.bytes = bytes;
     }
+    // A state file is written and synced under another name, without a call that stops the process.
+    for (const [name, file] of this.names.get(".")) if (name.endsWith(".json")) file.synced = file.bytes;
   }
 
   private track(path: string): TrackedFile {
@@ -128,6 +130,12 @@ export interface CrashState {
   readonly progress: number;
 }
 
+/** At most `statesMax` of `states`, evenly spread, with the last. */
+export function spreadStates(states: readonly CrashState[], statesMax: number): readonly CrashState[] {
+  if (statesMax === Infinity) console.log(`${states.length} states`);
+  return states.filter((_, at) => (states.length - 1 - at) % Math.max(1, Math.ceil(states.length / statesMax)) === 0);
+}
+
 /** Only the main thread makes these calls on small files. Stops that several threads trigger would cancel each other. */
 const changes = "/^(mkdir|rename|unlink|ftruncate|pwrite)";
 
@@ -155,7 +163,8 @@ export async function crashStatesDuring(
   const syncs = new Map<string, () => void>();
   let isInjected = false;
   const onLine = (line: string): void => {
-    const [, thread = "", text = ""] = /^\[pid +(\d+)\] (.*)/.exec(line) ?? [];
+    // strace names no thread while the process has only one.
+    const [, thread = `${pid}`, text = ""] = /^(?:\[pid +(\d+)\] )?(.*)/.exec(line);
     const [, call, target] = /^(\w+)\((?:AT_FDCWD<[^>]*>, )?(?:\d+<|")([^>"]*)/.exec(text) ?? [];
     if (target?.startsWith(data)) {
       const path = relative(data, target) || ".";
