@@ -22,7 +22,7 @@ function shipped(program: string): string {
   return unit.replace("/usr/local/bin/proa", `"${program}"`);
 }
 
-/** Compatibility (0.5.0): its units, and those of 0.4.0, have the default dependencies. */
+/** Format (0.5.0): a unit of that release or an earlier one has the default dependencies. */
 const outdated = (unit: string): string => unit.replace("DefaultDependencies=no\n", "");
 
 /** Runs the installer on a host with only these units, by their paths. The directory of proa is in PATH. */

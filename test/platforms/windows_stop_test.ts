@@ -65,7 +65,6 @@ testOnWindows("a node that is still starting accepts the request", async (machin
   expect((await ended).status).toBe(143);
 });
 
-// Compatibility (0.5.0): its nodes accept no request, as this ping does not.
 testOnWindows("node stop kills a process that accepts no request", async (machine) => {
   const { proa } = machine;
   const [peer, client] = await freePorts(2);

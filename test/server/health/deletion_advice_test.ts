@@ -30,9 +30,13 @@ const destructive = /delete keys|kv del|cluster compact/;
 
 test.each([
   ["a disk that another program has filled", { ...disk, deletion_suffices: false }, /→ du .*n1/, "free disk space"],
-  ["a disk alarm of an older node", disk, /→ du /, "free disk space"],
   ["a limit below the runtime", { ...memory, deletion_suffices: false }, /--memory-limit 512MiB/, "raise the memory"],
-  ["a large process on an older node", { ...memory, cause: "process_too_large" }, /--memory-limit/, "raise the memory"],
+  [
+    "a large process",
+    { ...memory, cause: "process_too_large", deletion_suffices: false },
+    /--memory-limit/,
+    "raise the memory",
+  ],
   ["a manual alarm", { ...disk, cause: "manual_alarm" }, /→ etcdctl alarm disarm$/, "etcdctl alarm disarm"],
 ])("no data is given up for %s", (_, alarm, command, hint) => {
   const advice = adviceOn(alarm);
@@ -53,7 +57,7 @@ test.each([disk, memory])("deleting keys is suggested if it clears $kind, but no
 });
 
 test("a higher memory limit is not suggested for the fixed limit of key names", () => {
-  for (const advice of adviceOn({ ...memory, cause: "key_names_too_large" })) {
+  for (const advice of adviceOn({ ...memory, cause: "key_names_too_large", deletion_suffices: true })) {
     expect(advice).toContain("delete keys");
     expect(advice).not.toContain("raise");
   }
