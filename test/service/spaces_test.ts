@@ -363,12 +363,11 @@ test("a completed move reports the new voters, even through a node whose replica
 test("a node whose commit note predates a space never answers that the space does not exist", () =>
   inVirtualTime({}, async (scene) => {
     const { cluster, client, world, follower } = scene;
-    await world.sleep(100); // the first commit note is written
     await client.admin.createSpace({ name: "app" });
     await scene.newSession({ space: "app" }).library.put("k", "v");
     await world.sleep(100);
     cluster.kill(follower.id);
-    follower.disk.memory = follower.disk.memory.crash({ survivingNote: (notes) => notes[0] ?? null });
+    follower.disk.memory = follower.disk.memory.crash({ survivingNote: () => ({ index: 1, term: 1 }) });
     cluster.start(follower.id);
     await world.sleep(0);
     expect([follower.node.hosts(1), follower.node.spaces.list, follower.node.catchUpOf(0)]).toEqual([
