@@ -258,7 +258,7 @@ function problemOfTest(from: string, item: Import): string | null {
     return unknown.length === 0 ? null : `tests use describe, expect and test, not ${unknown.join(", ")}, of`;
   }
   if (target !== null || specifier.startsWith("node:")) return null;
-  const loaders = /^test\/(deno|long\/(raft_app\/upgrade|raft_examples)_test)\.ts$/;
+  const loaders = /^test\/(deno|long\/((raft_app\/)?upgrade|raft_examples)_test)\.ts$/;
   if (specifier === "(computed)" && loaders.test(from)) return null;
   if (specifier === "bun:jsc" && from === "test/service/waiting_work_test.ts") return null;
   if (specifier === "fast-check") return null;

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import * as current from "../../../src/raft_library.ts";
+import { Writers } from "../../cluster/writers.ts";
 import { obstacleToReleasedBuilds, releasedSources } from "../../helpers/released_build.ts";
 import { leftOut } from "../../helpers/tools.ts";
 import { patient, withReplicas } from "../../raft_app/replicas.ts";
@@ -18,54 +19,56 @@ class Call {
 const command = { args: new Call().args };
 const exact = inspect(command);
 
-/** Remembers each form in which it has received `command`, from the log or from a snapshot. */
+/** Remembers each key, and each form in which it has received `command`, from the log or from a snapshot. */
 function machine(): current.StateMachine {
-  let forms = new Set<string>();
+  let state = { forms: new Set<string>(), keys: new Set<string>() };
   return {
-    apply: (received) => void forms.add(inspect(received)),
-    query: () => [...forms],
-    snapshot: () => [forms, command],
-    restore: ([stored, received]: [Set<string>, unknown]) => (forms = stored.add(inspect(received))),
+    apply: (received) =>
+      void (typeof received === "string" ? state.keys.add(received) : state.forms.add(inspect(received))),
+    query: (name: "forms" | "keys") => [...state[name]],
+    snapshot: () => [state, command],
+    restore: ([stored, received]: [typeof state, unknown]) => (state = stored).forms.add(inspect(received)),
   };
 }
 
 const options = { machine, snapshotEntries: 1000, electionTimeoutMs: 400 };
 const reason = obstacleToReleasedBuilds();
 
-function releasedLibrary(): Promise<typeof current> {
-  return import(join(releasedSources(), "src/raft_library.ts"));
-}
-
-/** Every replica proposes, and all must have seen only `forms`. */
-async function expectForms(replicas: readonly current.Replica[], ...forms: string[]): Promise<void> {
+/** Every replica proposes, and all must have seen only the exact form. */
+async function expectExactForm(replicas: readonly current.Replica[]): Promise<void> {
   for (const replica of replicas) expect((await replica.propose(command, patient)).status).not.toBe("notApplied");
-  for (const replica of replicas) expect(await replica.read(undefined, patient)).toEqual(forms);
+  for (const replica of replicas) expect(await replica.read("forms", patient)).toEqual([exact]);
 }
 
-test.skipIf(reason !== null)(`commands keep their form in an upgrade and a rollback${leftOut(reason)}`, () =>
-  withReplicas(3, async (start) => {
-    const old = await releasedLibrary();
-    const replicas = await Promise.all(
-      [1, 2, 3].map((id) => start(id, { ...options, ...(id === 2 && { snapshotEntries: 2 }) }, old)),
-    );
-    const once = { ...patient, requestId: "once" };
-    await expectForms(replicas, exact);
-    const outcome = await replicas[0].propose(command, once);
-    for (const [at, library] of [
-      [0, current],
-      [1, current],
-      [2, current],
-      [2, current],
-      [0, old],
-      [2, old],
-    ] as const) {
-      await replicas[at].stop();
-      replicas[at] = await start(at + 1, options, library);
-      await expectForms(replicas, exact);
-      expect(await replicas[at].propose(command, once)).toEqual(outcome);
-      if (at === 2 && library === current) await replicas[at].snapshot();
-    }
-  }),
+test.skipIf(reason !== null)(
+  `an upgrade and a rollback keep every applied command and its form${leftOut(reason)}`,
+  () =>
+    withReplicas(3, async (start) => {
+      const released: typeof current = await import(join(releasedSources(), "src/raft_library.ts"));
+      const startWith = (library: typeof current, at: number) =>
+        start(at + 1, { ...options, ...(at === 1 && { snapshotEntries: 10 }) }, library);
+      const replicas = await Promise.all([0, 1, 2].map((at) => startWith(released, at)));
+      await expectExactForm(replicas);
+      const once = { ...patient, requestId: "once" };
+      const outcome = await replicas[0].propose(command, once);
+      const isApplied = ({ status }: { status: string }): boolean => status === "applied";
+      await using writers = new Writers(
+        replicas.map((_, at) => (key) => replicas[at].propose(key, patient).then(isApplied, () => false)),
+      );
+      for (const library of [current, released]) {
+        for (const at of replicas.keys()) {
+          await writers.during(replicas[at].stop());
+          replicas[at] = await startWith(library, at);
+          await writers.progress();
+          await expectExactForm(replicas);
+          expect(await replicas[at].propose(command, once)).toEqual(outcome);
+          if (at === 2) await replicas[at].snapshot();
+        }
+      }
+      const acknowledged = await writers.stop();
+      for (const replica of replicas)
+        expect(await replica.read("keys", patient)).toEqual(expect.arrayContaining([...acknowledged]));
+    }),
 );
 
 test("a new or restored cluster has exact values, and accepts an instance with methods", () =>
@@ -76,5 +79,5 @@ test("a new or restored cluster has exact values, and accepts an instance with m
     await first.backup(file, patient);
     await first.stop();
     await current.restoreReplica({ file, id: 1, servers, data });
-    await expectForms([await start(1, { ...options, data })], exact);
+    await expectExactForm([await start(1, { ...options, data })]);
   }));
