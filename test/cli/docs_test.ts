@@ -6,7 +6,7 @@ import { commands } from "../../cli/commands/index.ts";
 import { kebabCase } from "../../cli/parser/command.ts";
 import { cliManual, manualPath } from "../../scripts/generate_cli_docs.ts";
 import { settingsManual, settingsPath } from "../../scripts/settings_page.ts";
-import { commandProblem } from "../helpers/command_problem.ts";
+import { commandProblem, commandsOf } from "../helpers/command_problem.ts";
 
 test("docs/reference/cli.md is up to date (regenerate with npm run docs)", () => {
   expect(readFileSync(manualPath, "utf8") === cliManual()).toBe(true);
@@ -15,29 +15,6 @@ test("docs/reference/cli.md is up to date (regenerate with npm run docs)", () =>
 test("docs/reference/settings.md is up to date (regenerate with npm run docs)", () => {
   expect(readFileSync(settingsPath, "utf8") === settingsManual()).toBe(true);
 });
-
-/** The arguments of `proa` in the examples of a page: without comments, redirections and "…", and with the page's variables filled in. */
-function commandsOf(page: string): readonly string[] {
-  const fence = /^```(\w*).*\n([^]*?)^```/gm;
-  const fenced = [...page.matchAll(fence)].flatMap(([, language, text = ""]) => {
-    const all = text.replaceAll(/ *\\\n */g, " ").split("\n");
-    if (language === "console") return all.flatMap((line) => /^[\w-]*\$ (.*)/.exec(line)?.[1] ?? []);
-    return language === "sh" || language === "bash" ? all : [];
-  });
-  const indented = [...page.replaceAll(fence, "").matchAll(/^ {4}(.+)$/gm)].map(([, line = ""]) => line);
-  const lines = [...fenced, ...indented].map((line) => line.replace(/ +# .*$/, ""));
-  const variables = new Map([["id", "1"]]);
-  for (const line of lines) {
-    const [, name, value] = /^(\w+)='([^']*)'$/.exec(line) ?? [];
-    if (name !== undefined && value !== undefined) variables.set(name, value);
-  }
-  return lines
-    .flatMap((line) => line.split(/&&|\|\||\||; /))
-    .flatMap((part) => /^[ $]*(?:do )?proa (.*)$/.exec(part)?.[1] ?? [])
-    .map((line) =>
-      line.replace(/ (?:…|>.*|<<.*)$/, "").replace(/\$(\w+)/g, (text, name) => variables.get(name) ?? text),
-    );
-}
 
 test("every command in the README and the manual is a valid proa command", () => {
   const folder = dirname(dirname(manualPath));

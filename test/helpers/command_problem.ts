@@ -14,3 +14,26 @@ export function commandProblem(line: string): string | null {
     throw error;
   }
 }
+
+/** The arguments of `proa` in the examples of a page: without comments, redirections and "…", and with the page's variables filled in. */
+export function commandsOf(page: string): readonly string[] {
+  const fence = /^```(\w*).*\n([^]*?)^```/gm;
+  const fenced = [...page.matchAll(fence)].flatMap(([, language, text = ""]) => {
+    const all = text.replaceAll(/ *\\\n */g, " ").split("\n");
+    if (language === "console") return all.flatMap((line) => /^[\w-]*\$ (.*)/.exec(line)?.[1] ?? []);
+    return language === "sh" || language === "bash" ? all : [];
+  });
+  const indented = [...page.replaceAll(fence, "").matchAll(/^ {4}(.+)$/gm)].map(([, line = ""]) => line);
+  const lines = [...fenced, ...indented].map((line) => line.replace(/ +# .*$/, ""));
+  const variables = new Map([["id", "1"]]);
+  for (const line of lines) {
+    const [, name, value] = /^(\w+)='([^']*)'$/.exec(line) ?? [];
+    if (name !== undefined && value !== undefined) variables.set(name, value);
+  }
+  return lines
+    .flatMap((line) => line.split(/&&|\|\||\||; /))
+    .flatMap((part) => /^[ $]*(?:do )?proa (.*)$/.exec(part)?.[1] ?? [])
+    .map((line) =>
+      line.replace(/ (?:…|>.*|<<.*)$/, "").replace(/\$(\w+)/g, (text, name) => variables.get(name) ?? text),
+    );
+}

@@ -17,7 +17,7 @@ import { fileURLToPath } from "node:url";
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
 /** Version 0.7.0. */
-export const previousRelease = "c73734a1";
+const releasedCommit = "c73734a1";
 
 /** The folders of two samples in test/released. */
 export const [release030, release050] = ["f19bdd1e", "b4409a5a"];
@@ -25,8 +25,8 @@ export const [release030, release050] = ["f19bdd1e", "b4409a5a"];
 /** Why the previous release cannot be built here; null if it can. */
 export function obstacleToReleasedBuilds(): string | null {
   if (process.platform === "win32") return "tar and links are used differently on Windows";
-  const { status } = spawnSync("git", ["cat-file", "-e", `${previousRelease}^{commit}`], { cwd: root, env });
-  return status === 0 ? null : `the history of this clone does not hold ${previousRelease}`;
+  const { status } = spawnSync("git", ["cat-file", "-e", `${releasedCommit}^{commit}`], { cwd: root, env });
+  return status === 0 ? null : `the history of this clone does not hold ${releasedCommit}`;
 }
 
 /** The path of the released executable. */
@@ -56,12 +56,12 @@ export function releasedManual(): string {
 }
 
 function extract(name: string, paths: string, adapt?: (directory: string) => void): string {
-  const directory = join(root, "dist", "released", `${previousRelease}-${name}`);
+  const directory = join(root, "dist", "released", `${releasedCommit}-${name}`);
   if (existsSync(directory)) return directory;
   mkdirSync(dirname(directory), { recursive: true });
   const temporary = mkdtempSync(`${directory}-`);
   try {
-    must("sh", ["-c", `git archive ${previousRelease} ${paths} | tar -x -C "$1"`, "sh", temporary], root);
+    must("sh", ["-c", `git archive ${releasedCommit} ${paths} | tar -x -C "$1"`, "sh", temporary], root);
     adapt?.(temporary);
     renameSync(temporary, directory);
   } catch (error) {

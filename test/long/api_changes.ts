@@ -131,6 +131,7 @@ class Comparison {
         ),
     );
     const changed = [...before].flatMap(([key, field]) => {
+      if (field.getJsDocTags().some(({ name }) => name === "internal")) return [];
       const other = after.get(key);
       const changes = other
         ? this.types(checker.getTypeOfSymbol(field), checker.getTypeOfSymbol(other), origin)

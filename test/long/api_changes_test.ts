@@ -15,6 +15,7 @@ test("the comparison of declarations reports breaking changes and accepts additi
       export declare class Failure { exit: number }
       export declare class Client {
         private secret;
+        /** @internal */ hidden(): void;
         get(key: string | Uint8Array, options?: Options): Promise<{ text: string; code: "x" | "y" }>;
         close(): void;
       }
@@ -42,6 +43,7 @@ test("the comparison of declarations reports breaking changes and accepts additi
       ["limit?: number;", "limit?: number | bigint; space?: string;", null],
       ['"x" | "y"', '"x" | "y" | "z"; more?: number', null],
       ['"x" | "y"', '"x" | "y"; more: number', "Client.get()<0>.more: is now required"],
+      ["/** @internal */ hidden(): void;", "", null],
       ["private secret;", "open(): void;", null],
     ] as const;
     const write = (name: string, text: string): string => {

@@ -12,9 +12,10 @@ export function consoleBlocks(markdown: string): readonly string[] {
   return [...markdown.matchAll(/```console\n([^]*?)```/g)].map(([, block = ""]) => block);
 }
 
+/** A line that begins with `> ` continues its command. */
 export function stepsOf(blocks: readonly string[]): readonly Step[] {
-  const steps = blocks.join("").matchAll(/^(host-.)?\$ (.*)\n((?:(?!(?:host-.)?\$ ).*\n)*)/gm);
-  return [...steps].map(([, host, line = "", shown = ""]) => ({ host, line, shown }));
+  const steps = blocks.join("").matchAll(/^(host-.)?\$ (.*(?:\n> .*)*)\n((?:(?!(?:host-.)?\$ ).*\n)*)/gm);
+  return [...steps].map(([, host, line = "", shown = ""]) => ({ host, line: line.replaceAll("\n> ", "\n"), shown }));
 }
 
 /** The parts of `ssh HOST REMOTE | LOCAL`, which the tests run without an SSH server; null for other lines. */

@@ -1,7 +1,6 @@
 /** The programs under examples/ work as described on one node, and so do their released versions. */
 import { expect, test } from "bun:test";
 import { spawn } from "../helpers/child_process.ts";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -12,6 +11,7 @@ import { freePort } from "../helpers/free_port.ts";
 import { obstacleToReleasedBuilds, releasedManual } from "../helpers/released_build.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
+import { breaksOf, expectOnlyListedBreaks, needsRun } from "./upgrade_steps.ts";
 
 const current = fileURLToPath(new URL("../../examples", import.meta.url));
 
@@ -32,9 +32,10 @@ interface Scene {
 function testExample(file: string, title: string, body: (scene: Scene) => Promise<void>): void {
   test(title, () => onNode(current, body));
   if (obstacleToReleasedBuilds() !== null) return test.skip(`${title}, in the released version`, () => undefined);
-  const released = join(releasedManual(), "examples");
-  if (readFileSync(join(released, file), "utf8") !== readFileSync(join(current, file), "utf8"))
-    test(`${title}, in the released version`, () => onNode(released, body));
+  const program = `examples/${file}`;
+  if (!needsRun(program)) return;
+  test(`${title}, in the released version`, async () =>
+    expectOnlyListedBreaks(program, await breaksOf(title, onNode(join(releasedManual(), "examples"), body))));
 }
 
 async function onNode(examples: string, body: (scene: Scene) => Promise<void>): Promise<void> {
@@ -126,6 +127,12 @@ testExample("job_queue.ts", "each queued job is processed once, by a program or 
   await until("the queue is empty", async () => (await client.range({ prefix: "queue/" })).items.length === 0);
   const done = workers.flatMap((worker) => worker.lines());
   expect(done.toSorted()).toEqual(jobs.map((job) => `doing ${job}`));
+});
+
+testExample("job_worker.sh", "the script skips a job that another worker has claimed", async ({ client, run }) => {
+  for (const key of ["jobs/a", "claims/a", "jobs/b"]) await client.put(`queue/${key}`, "");
+  const script = run("job_worker.sh");
+  expect([await script.ended, script.lines()]).toEqual([0, ["doing b"]]);
 });
 
 test("two scripts run each job of their listings once", () =>

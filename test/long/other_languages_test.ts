@@ -1,40 +1,18 @@
 /** Types the guide for Python, Go and curl, and checks what its prose says about locks. Uses Debian's client libraries. */
 import { expect } from "bun:test";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { consoleBlocks, type Step, stepsOf } from "./console_blocks.ts";
 import { hostsTest } from "./host_network.ts";
+import { applicationSetup, languagePrograms, python, savePrograms } from "./other_languages.ts";
 import { type Reader, withReader } from "./reader.ts";
 
 const guide = readFileSync(join(import.meta.dirname, "../../docs/guides/other_languages.md"), "utf8");
 
-/** Another Python on the search path would not find Debian's libraries. */
-const python = "/usr/bin/python3";
-const goPath = "/usr/share/gocode";
-const libraries = [
-  "/usr/lib/python3/dist-packages/requests",
-  "/usr/lib/python3/dist-packages/etcd3",
-  `${goPath}/src/go.etcd.io/etcd`,
-];
-
-/**
- * Unoptimized code halves the time of the first build. The standard library keeps its flags, so that Go can use its
- * precompiled archives. Later builds take a second, because Go's cache outlives the test.
- */
-const goFlags = "-gcflags='all=-N -l -dwarf=false' -gcflags=std= -ldflags='-s -w'";
-
-/**
- * The application shares the network of the node, but has a home directory of its own, without the context of root.
- * gRPC's own resolver would wait three seconds for a name server, which this network lacks.
- */
-const applicationSetup = `mkdir ~/app && export HOME=~/app GRPC_DNS_RESOLVER=native REQUESTS_CA_BUNDLE=/dev/null && cd
-  python3() { ${python} "$@"; }
-  go() { GO111MODULE=off GOPATH=${goPath} GOGC=400 command go "$1" ${goFlags} "\${@:2}"; }`;
-
 hostsTest(
   "Python, Go and curl use a secure cluster as a limited user, and an etcd mutex is a lock of proa",
-  [python, "go", "etcdctl", ...libraries],
+  languagePrograms,
   ["host-a"],
   (hostOf) =>
     withReader(
@@ -42,7 +20,7 @@ hostsTest(
       async (reader) => {
         await succeed(reader, "proa node start --init --advertise host-a --detach", "host-a");
         await succeed(reader, applicationSetup);
-        savePrograms(join(hostOf("host-a").home, "app"));
+        savePrograms(guide, join(hostOf("host-a").home, "app"));
         const steps = stepsOf(consoleBlocks(guide));
         expect(steps.length).toBeGreaterThan(20);
         for (const step of steps) await followExactly(reader, step);
@@ -54,15 +32,6 @@ hostsTest(
 
 function succeed(reader: Reader, line: string, host?: string): Promise<string> {
   return reader.follow({ host, line, shown: "" });
-}
-
-/** Saves each listing under the last file name that the page has given. */
-function savePrograms(directory: string): void {
-  const programs = [...guide.matchAll(/Save it as `(.+?)`[^]*?^```\w+\n([^]*?)^```/gm)];
-  expect(programs).toHaveLength(guide.match(/^```(python|go)$/gm)?.length ?? 0);
-  const goClient = existsSync(`${goPath}/src/go.etcd.io/etcd/client/v3`) ? "client/v3" : "clientv3";
-  for (const [, name = "", code = ""] of programs)
-    writeFileSync(join(directory, name), code.replaceAll("etcd/client/v3", `etcd/${goClient}`));
 }
 
 /** If the page shows output, it shows all of it, and `…` stands for a number. */

@@ -1,5 +1,6 @@
 /** Types the commands of the manual into one shell for each host, and compares their output with the page. */
 import { expect } from "bun:test";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
@@ -9,7 +10,7 @@ import { sshPipeOf, type Step } from "./console_blocks.ts";
 
 export interface Result {
   readonly status: number;
-  /** Both stdout and stderr. */
+  /** Both stdout and stderr, or only stdout in a script. */
   readonly output: string;
 }
 
@@ -24,29 +25,46 @@ export async function withReader(
   await body(reader).finally(() => reader.end());
 }
 
+/** Like {@link withReader}, but the commands run as in a script: without a terminal, and with stderr in a file. */
+export async function withScriptReader(...[hostOf, body]: Parameters<typeof withReader>): Promise<void> {
+  const reader = new Reader(hostOf, true);
+  await body(reader).finally(() => reader.end());
+}
+
 /** A reader of the manual. The prompt `$` stands for the host `laptop`. */
 export class Reader {
   private readonly shells = new Map<string, Shell>();
   /** The last join token that a command has printed. */
   private token = "";
 
-  constructor(private readonly hostOf: (name: string) => Host) {}
+  constructor(
+    private readonly hostOf: (name: string) => Host,
+    private readonly isScript = false,
+  ) {}
 
   /** Types a step, and returns its output. The output must contain the shown text, and only a shown error may fail. */
   async follow({ host, line, shown }: Step): Promise<string> {
     const { status, output } = await this.type(line, host);
     expect([line, status === 0, output]).toEqual([line, !/^proa: error/m.test(shown), expect.any(String)]);
     expect(withoutVaryingParts(output)).toContain(withoutVaryingParts(shown));
-    this.token = /PROA_JOIN_TOKEN=(\S+)/.exec(output)?.[1] ?? this.token;
     return output;
   }
 
   /** Types a line, and checks nothing. */
   async type(line: string, host = "laptop"): Promise<Result> {
     const ssh = sshPipeOf(line);
-    if (ssh === null) return this.shellOf(host).type(host === "laptop" ? line : line.replace("$TOKEN", this.token));
+    if (ssh === null) {
+      const result = await this.shellOf(host).type(host === "laptop" ? line : line.replace("$TOKEN", this.token));
+      this.token = /PROA_JOIN_TOKEN=(\S+)/.exec(result.output)?.[1] ?? this.token;
+      return result;
+    }
     const { output } = await this.shellOf(ssh.host).type(`${ssh.remote} 2>/dev/null`);
     return this.shellOf(host).type(`printf %s ${quoteWord(output)} | ${ssh.local}`);
+  }
+
+  /** What the last command of a script has written to stderr. */
+  lastStderr(host = "laptop"): string {
+    return readFileSync(join(this.hostOf(host).home, "stderr"), "utf8");
   }
 
   end(): Promise<unknown> {
@@ -54,7 +72,7 @@ export class Reader {
   }
 
   private shellOf(host: string): Shell {
-    const shell = this.shells.get(host) ?? new Shell(this.hostOf(host));
+    const shell = this.shells.get(host) ?? new Shell(this.hostOf(host), this.isScript);
     this.shells.set(host, shell);
     return shell;
   }
@@ -71,23 +89,29 @@ class Shell {
   private readonly process;
   private readonly lines;
 
-  constructor({ enter, options }: Host) {
+  constructor(
+    { enter, options }: Host,
+    private readonly isScript: boolean,
+  ) {
     const shell = ["unshare", "--pid", "--fork", "--mount-proc", "bash"];
     this.process = spawn("env", [...enter, ...shell], { ...options, stdio: ["pipe", "pipe", "inherit"] });
     this.lines = createInterface(this.process.stdout)[Symbol.asyncIterator]();
-    this.process.stdin.write(`exec 2>&1; cd ${quoteWord(root)}\n`);
+    // In a script, the shell's own notices of killed jobs are not output.
+    this.process.stdin.write(`exec 2>${isScript ? "/dev/null" : "&1"}; cd ${quoteWord(root)}\n`);
   }
 
   /** A command that only runs proa gets a terminal, because the page shows what a terminal shows. */
   async type(line: string): Promise<Result> {
-    const needsTerminal = /\bproa (get|kv) /.test(line) && !/kv export|--json/.test(line);
+    const needsTerminal = !this.isScript && /\bproa (get|kv) /.test(line) && !/kv export|--json/.test(line);
     const command = needsTerminal ? `NO_COLOR=1 script -qec ${quoteWord(line)} /dev/null` : line;
-    this.process.stdin.write(`{ ${command}\n} </dev/null; echo "exit status $?"\n`);
+    this.process.stdin.write(
+      `{ ${command}\n} </dev/null${this.isScript ? " 2>/mnt/stderr" : ""}; echo "exit status $?"\n`,
+    );
     for (let output = ""; ;) {
       const { done, value } = await this.lines.next();
       if (done) throw new Error(`the shell has ended at: ${line}\n${output}`);
-      const status = /^exit status (\d+)$/.exec(value)?.[1];
-      if (status !== undefined) return { status: Number(status), output };
+      const [, unterminated, status] = /^(.*)exit status (\d+)$/.exec(value) ?? [];
+      if (status !== undefined) return { status: Number(status), output: output + unterminated };
       output += `${value}\n`;
     }
   }

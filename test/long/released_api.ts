@@ -8,6 +8,7 @@ import { releasedManual, releasedSources } from "../helpers/released_build.ts";
 import { run } from "../helpers/run.ts";
 import { breakingChanges, programOf } from "./api_changes.ts";
 import { root, sourceOfEntry } from "./project.ts";
+import { expectOnlyListedBreaks } from "./upgrade_steps.ts";
 
 /** A new option can change which overload a call selects, or collide with a field of the program. */
 const passedOptions = `
@@ -25,7 +26,7 @@ export async function deploy(client: Client, options: Omit<ApplyOptions, "ifRevi
 export function expectReleasedApi(): Promise<void> {
   const current = declarationPaths(Object.entries(sourceOfEntry), join(root, "dist", "npm"));
   return inBuildDirectory(async (directory) => {
-    await expectExamplesToCompile(directory, current);
+    const errors = await compileExamples(directory, current);
     const declarations = await declarationsOf(releasedSources(), join(directory, "released"));
     const pairs = [...declarations].map(([name, released]) => ({ name, released, current: current.get(name) ?? "" }));
     const program = programOf(
@@ -33,7 +34,10 @@ export function expectReleasedApi(): Promise<void> {
       pairs.flatMap(({ released, current }) => [released, current]),
     );
     const changes = pairs.flatMap((pair) => breakingChanges(program, pair).map((change) => `${pair.name}: ${change}`));
-    expect(changes).toEqual([]);
+    // Many paths lead to one member, so a break is named by the last part of its path.
+    const byMember = Map.groupBy(changes, (change) => change.replace(/^\S+: (\S*\.)?/, ""));
+    const found = [...byMember].map(([name, paths]) => ({ name, details: paths.at(-1) }));
+    expectOnlyListedBreaks("declarations", [...errors.map((name) => ({ name })), ...found]);
     // library_reference_test.ts checks the sources. The build must not lose an export or a tag.
     expect([...current.values()].flatMap((path) => exportProblems(program, path))).toEqual([]);
   });
@@ -46,10 +50,14 @@ async function inBuildDirectory(use: (directory: string) => Promise<void>): Prom
   await use(directory).finally(() => rmSync(directory, { recursive: true, force: true }));
 }
 
-async function expectExamplesToCompile(directory: string, declarations: ReadonlyMap<string, string>): Promise<void> {
+/** Returns the errors. */
+async function compileExamples(
+  directory: string,
+  declarations: ReadonlyMap<string, string>,
+): Promise<readonly string[]> {
   const files = [
     ...guideExamples().map((code, at) => {
-      writeFileSync(join(directory, `guide_${at}.js`), code);
+      writeFileSync(join(directory, `guide_${at}.js`), code.replace("let next = {};", "let next;")); // JavaScript may assign null to it
       return join(directory, `guide_${at}.js`);
     }),
     ...globSync("examples/**/*.ts", { cwd: releasedManual() }).map((path) => join(releasedManual(), path)),
@@ -66,7 +74,10 @@ async function expectExamplesToCompile(directory: string, declarations: Readonly
     noUncheckedIndexedAccess: false,
   };
   const options = { paths, allowJs: true, checkJs: true, ...relaxed };
-  expect(await compile(directory, files, options)).toEqual({ status: 0, stdout: "", stderr: "" });
+  const { status, stdout, stderr } = await compile(directory, files, options);
+  const errors = stdout.match(/[\w.]+\(\d+,\d+\): error .*/g) ?? [];
+  expect([status === 0, stderr], stdout).toEqual([errors.length === 0, ""]);
+  return errors;
 }
 
 /** Writes the declarations of the sources in `tree` to `outDir`. Returns their paths by entry point. */
