@@ -109,10 +109,7 @@ export function encryptedWith(set: SuggestedCommand): Hint {
 /** The command that schedules backups. It also creates a key, unless the cluster has recipients or has declined them. */
 export function scheduleCommand({ backup }: Examination): { readonly command: Hint; readonly createsKey: boolean } {
   const schedule = proa`cluster set backup_to=DIRECTORY`;
-  const { recipients = [], encryption_declined: isDeclined = false } = (backup ?? {}) as Partial<
-    NonNullable<typeof backup>
-  >;
-  const createsKey = recipients.length === 0 && !isDeclined;
+  const createsKey = (backup?.recipients.length ?? 0) === 0 && backup?.encryption_declined !== true;
   return { command: createsKey ? encryptedWith(schedule) : schedule, createsKey };
 }
 

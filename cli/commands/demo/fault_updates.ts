@@ -59,7 +59,7 @@ async function notifyAll({ cluster }: Demo, secret: string, context: Context): P
 function faultsDisabledError({ id }: NodeFile, { cluster, file }: Demo, context: Context): ProaError {
   const restart = demoCommand(cluster, `restart ${file.servers.map((server) => server.id).join(" ")}`, context);
   return new ProaError("UNREACHABLE", `Cannot inject faults into node ${id}: fault injection is not enabled`, {
-    hint: `it was started by an older proa; restart all nodes with: ${restart}`,
+    hint: `restart all nodes with: ${restart}`,
   });
 }
 
