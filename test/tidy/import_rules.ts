@@ -123,7 +123,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "the page must decide as the commands and the nodes do",
   },
   {
-    from: /^src\/(doctor\/|ui\/page\/|client\/keys\/revert\.ts$)/,
+    from: /^src\/(doctor\/|ui\/page\/|(client\/keys\/revert|api\/outdated_node)\.ts$)/,
     to: /^src\/wire\/(level|limits)\.ts$/,
     because: "mod.ts does not load in a browser",
   },
