@@ -19,9 +19,6 @@ const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 /** Version 0.7.0. */
 const releasedCommit = "c73734a1";
 
-/** The folders of two samples in test/released. */
-export const [release030, release050] = ["f19bdd1e", "b4409a5a"];
-
 /** Why the previous release cannot be built here; null if it can. */
 export function obstacleToReleasedBuilds(): string | null {
   if (process.platform === "win32") return "tar and links are used differently on Windows";
