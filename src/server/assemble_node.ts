@@ -10,7 +10,7 @@ import type { ValueCache } from "../store/mod.ts";
 import { type BackgroundTask, startTask } from "./background_task.ts";
 import { drain } from "./drain.ts";
 import { awaitingFloor, floorTask } from "./floor_task.ts";
-import { foundAtCurrentLevel } from "./founding.ts";
+import { foundCluster } from "./founding.ts";
 import { GuardedTransport, HealthMonitor, type MonitorOptions } from "./health/mod.ts";
 import { type Member, memberOf } from "./member.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
@@ -23,8 +23,8 @@ export interface Assembly {
   readonly ports: NodePorts;
   /** What the health monitor measures and records on the machine. */
   readonly health: Omit<MonitorOptions, "transport" | "clock" | "logger">;
-  /** False leaves a new cluster at feature level 0 until it rises to the floor, and without a lineage. */
-  readonly founds: boolean;
+  /** The feature level of a new cluster. Default: that of this build. The simulator lowers it, to upgrade the cluster. */
+  readonly foundingLevel?: number;
   /** Ends the process, because the node cannot be a member of its cluster. */
   readonly exit: (error: ProaError) => void;
 }
@@ -66,7 +66,7 @@ export interface ListeningNode {
  * and leadership, the etcd port, the service port, the health monitor, the Raft groups, and the transport.
  */
 export function assembleNode(assembly: Assembly, running: AsyncDisposableStack): AssembledNode {
-  const { config, ports, health, founds, exit } = assembly;
+  const { config, ports, health, foundingLevel, exit } = assembly;
   const { clock } = ports;
   const { autoCompaction } = config.limits;
   const transport = new GuardedTransport(ports.transport);
@@ -79,7 +79,7 @@ export function assembleNode(assembly: Assembly, running: AsyncDisposableStack):
   node.health = monitor;
   running.defer(() => monitor.stop());
   node.floorObstacle = awaitingFloor;
-  if (founds) running.defer(foundAtCurrentLevel(node));
+  running.defer(foundCluster(node, foundingLevel));
   return {
     node,
     member: memberOf(node),

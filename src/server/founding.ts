@@ -122,19 +122,16 @@ export function memberRecorder(
 }
 
 /**
- * Starts a new cluster at this build's feature level, with a new lineage. Only a founding member that started with an empty
+ * Starts a new cluster at a feature level, with a new lineage. Only a founding member that started with an empty
  * log does so, and only if it leads before any command was written. Returns a stop function.
  */
-export function foundAtCurrentLevel(node: Node): () => void {
+export function foundCluster(node: Node, level = supportedLevel): () => void {
   const { log, isVoter, options } = node.inspect(groupZero);
   if (log.lastIndex > 0 || !isVoter) return () => undefined;
   node.isFounder = true;
   // The number of a directory is random.
   const lineage = createHash("sha256").update(`${node.clusterId}/${options.directory}`).digest("hex").slice(0, 32);
-  const commands = Buffer.concat([
-    written(writeLevel, supportedLevel),
-    written(writeRecordChanges, [lineageChange(lineage)]),
-  ]);
+  const commands = Buffer.concat([written(writeLevel, level), written(writeRecordChanges, [lineageChange(lineage)])]);
   let term = 0;
   const check = (): void => {
     const view = node.view(groupZero);

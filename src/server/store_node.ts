@@ -157,10 +157,7 @@ async function attachStore(
     quarantine: readQuarantine(data, id),
     saveQuarantine: (quarantine) => writeQuarantine(data, quarantine),
   };
-  const assembled = assembleNode(
-    { config: nodeConfig, ports: nodePorts, health, founds: true, exit: throwUncaught },
-    running,
-  );
+  const assembled = assembleNode({ config: nodeConfig, ports: nodePorts, health, exit: throwUncaught }, running);
   const { node, member } = assembled;
   if (logger.wantsDebug === true) logEvents(node, logger);
   faultInjection?.listen((links) => node.emit({ kind: "faults-set", facts: { links } }));

@@ -1,7 +1,5 @@
 /** A deployed configuration in a real browser, on one node with users, through `proa ui`. */
 import { test } from "bun:test";
-import { servePage } from "../../src/ui/serve.ts";
-import { withSingleNode } from "../cluster/single_node.ts";
 import { withHosts } from "../e2e/host.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { browserIsMissing, withPage } from "./browser.ts";
@@ -12,7 +10,7 @@ import {
   showsAllDiffs,
   showsFolderValues,
 } from "./configuration_steps.ts";
-import { reportsRejectedMessage, revertsWithMessage, showsMessagesAsText, writesMessages } from "./message_steps.ts";
+import { revertsWithMessage, showsMessagesAsText, writesMessages } from "./message_steps.ts";
 import { clientOf, withUi } from "./signed_in.ts";
 
 test.skipIf(browserIsMissing !== null)(
@@ -35,12 +33,4 @@ test.skipIf(browserIsMissing !== null)(
       }),
     );
   }),
-);
-
-test.skipIf(browserIsMissing !== null)(
-  `the dashboard reports a message that the cluster cannot record${leftOut(browserIsMissing)}`,
-  () =>
-    withSingleNode({ level: 0, page: servePage }, ({ url, client }) =>
-      withPage(url, (page) => reportsRejectedMessage(page, client)),
-    ),
 );

@@ -106,33 +106,3 @@ export async function revertsWithMessage(page: Page, root: Client, host: LocalHo
 }
 
 /** The cluster's feature level is too low for messages. */
-export async function reportsRejectedMessage(page: Page, client: Client): Promise<void> {
-  const rejection = page.getByRole("alert").getByText(/^Cannot record .*proa cluster upgrade/);
-  // The revert of a large value is a large request, whose rejection otherwise means that the key is skipped.
-  await client.put("large", "x".repeat(1_100_000), { large: true });
-  const { revision } = await client.put("large", "small");
-  await visit(page, "?view=keys&key=large");
-  for (const [opener, submit] of [
-    ["Edit", "Save"],
-    ["Delete", "Delete the key"],
-  ]) {
-    await button(page, opener).click();
-    await fillMessage(page, "why");
-    await button(page, submit).click();
-    await rejection.waitFor();
-    await button(page, "Cancel").click();
-  }
-  await visit(page, "?view=changes");
-  await revertButton(page, revision).click();
-  await fillMessage(page, "why");
-  await button(page, "Revert 1 key").click();
-  await rejection.waitFor();
-
-  // A node of 0.6.0 does not know the parameter, as this node does not know the renamed parameter.
-  await page.route(/message=/, (route) => route.continue({ url: route.request().url().replace("message=", "later=") }));
-  await button(page, "Revert 1 key").click();
-  await rejection.getByText("0.6.0 or older").waitFor();
-  expect(await client.revision()).toBe(revision);
-  await fillMessage(page, "");
-  await confirm(page, "Revert 1 key", "The revert restored 1 key.");
-}

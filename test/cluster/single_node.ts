@@ -6,7 +6,7 @@ import { seededRandom } from "../../src/lib/random.ts";
 import { newMembership, type Server } from "../../src/raft/mod.ts";
 import { machineOf } from "../../src/runtime/host_statistics.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
-import { foundAtCurrentLevel } from "../../src/server/founding.ts";
+import { foundCluster } from "../../src/server/founding.ts";
 import { createService, type Service, type ServiceOptions } from "../../src/server/service_port.ts";
 import { defaultServiceLimits, type ServiceLimits } from "../../src/service/limits.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
@@ -44,8 +44,6 @@ export interface SingleNodeOptions extends Pick<ServiceOptions, "allowedHosts" |
   readonly logger?: ServiceOptions["logger"];
   /** Uses the hasher of the simulator, because each use of scrypt takes 60 ms of CPU time and 32 MiB. */
   readonly hasFastPasswords?: boolean;
-  /** Starts at feature level 0, like a node that was upgraded from 0.1.0. */
-  readonly level?: 0;
   /** The segments and the cache of `default`. Without them, all values stay in memory. */
   readonly values?: ValueStorage;
   /** Called at each change of the node's state, from before its first election. */
@@ -69,7 +67,6 @@ export async function withSingleNode(...args: [Body] | [SingleNodeOptions, Body]
 export async function startSingleNode({
   limits,
   hasFastPasswords,
-  level,
   values,
   onChange,
   clusterId = "0123456789abcdef0123456789abcdef",
@@ -93,7 +90,7 @@ export async function startSingleNode({
     },
   );
   if (onChange !== undefined) node.onChange(() => onChange(node));
-  if (level !== 0) foundAtCurrentLevel(node);
+  foundCluster(node);
   const service = await createService({
     ...{ logger, ...options, node, runtime: { serve }, hostname: "127.0.0.1", port: 0 },
     platform: { ...systemServicePlatform, ...(hasFastPasswords && { passwords: simHasher(systemClock) }) },
@@ -106,6 +103,6 @@ export async function startSingleNode({
   });
   const endpoint = `127.0.0.1:${service.port}`;
   servers.push({ id, replicate: "127.0.0.1:1", service: endpoint });
-  await until(() => node.view(0).ready && node.view(0).level === (level ?? supportedLevel));
+  await until(() => node.view(0).ready && node.view(0).level === supportedLevel);
   return { id, node, service, endpoint, url: `http://${endpoint}` };
 }

@@ -27,8 +27,8 @@ interface Options {
   readonly nodes?: number;
   /** How many more nodes may {@link VirtualCluster.join}. */
   readonly joiners?: number;
-  /** Starts at feature level 0, with nodes that do not raise the level by themselves, like those of the previous release. */
-  readonly level?: 0;
+  /** Starts at this feature level, with nodes that do not raise the level by themselves, like those of the previous release. */
+  readonly level?: number;
   readonly electionTimeoutMs?: number;
   /** Heartbeats are most of the cost of a long wait. */
   readonly heartbeatMs?: number;
@@ -57,8 +57,8 @@ export function inVirtualTime(...args: [Body] | [Options, Body]): Promise<void> 
     const { world, nodes } = cluster;
     const leader = await cluster.agreedLeader();
     const hasFormed = ({ node }: VirtualNode): boolean =>
-      node.view(0).level === supportedLevel && node.records.list("etcd/members/").length === nodes.length;
-    await until("the cluster has formed", () => options.level === 0 || nodes.every(hasFormed));
+      node.view(0).level === world.foundingLevel && node.records.list("etcd/members/").length === nodes.length;
+    await until("the cluster has formed", () => nodes.every(hasFormed));
     const [follower = leader, other = follower] = nodes.filter((node) => node !== leader);
     const defaults = { user: null, space: "default", timeoutMs: 20_000 };
     const newSession = (own = {}) => new Session(world, `client ${world.clients.length}`, { ...defaults, ...own });
@@ -79,8 +79,8 @@ export async function beforeFirstElection(body: (cluster: VirtualCluster) => Pro
   world.serviceLimits = options.limits ?? {};
   world.etcdOptions = options.etcd ?? {};
   world.scrubTimes = options.scrubs === true ? defaultScrubTimes : null;
-  world.founds = options.level !== 0;
-  if (options.level === 0) for (const host of world.hosts) world.stateOf(host).build = "previous";
+  world.foundingLevel = options.level ?? supportedLevel;
+  if (options.level !== undefined) for (const host of world.hosts) world.stateOf(host).build = "previous";
   const restore = usePlatform(world.newClient("test").platform);
   await runInVirtualTime(world, async () => {
     world.start();

@@ -5,7 +5,7 @@ import { send } from "./users.ts";
 
 /** Upgrades the follower. The leader cannot raise the level, because no other member reports its release. */
 function belowFloor(body: (scene: Scene) => Promise<void>): Promise<void> {
-  return inVirtualTime({ level: 0, nodes: 5 }, async (scene) => {
+  return inVirtualTime({ level: 4, nodes: 5 }, async (scene) => {
     const { cluster, world, client, leader, follower } = scene;
     await client.put("a", "0");
     for (const node of cluster.nodes)

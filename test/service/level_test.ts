@@ -5,7 +5,7 @@ import { beforeFirstElection, inVirtualTime } from "../cluster/virtual_cluster.t
 import { until } from "../helpers/until.ts";
 import { send } from "./users.ts";
 
-const low = { level: 0 } as const;
+const low = { level: 4 };
 const patient = { "X-Proa-Timeout-Ms": "30000" };
 const post = (url, level) => send(url, "POST /v1/level", { body: { level }, headers: patient });
 const put = (url, headers = patient) => fetch(`${url}/v1/kv/a`, { method: "PUT", body: "1", headers });
@@ -34,7 +34,7 @@ describe("a cluster below the floor level", () => {
     inVirtualTime(low, async (scene) => {
       const { cluster, client, follower } = scene;
       await client.put("before", "1");
-      expect(cluster.nodes.map(levelOf)).toEqual([0, 0, 0]);
+      expect(cluster.nodes.map(levelOf)).toEqual([4, 4, 4]);
       await upgrade(scene, follower);
       await until(() => cluster.nodes.every((node) => levelOf(node) === floorLevel));
       await scene.world.sleep(1000); // the leader adds entries
@@ -78,7 +78,7 @@ describe("a cluster below the floor level", () => {
       const { error } = await (await put(follower.url, {})).json();
       expect(error).toMatchObject({ applied: "no", message: expect.stringContaining(reason) });
       expect(await (await fetch(`${follower.url}/v1/kv/a`)).text()).toBe("0");
-      expect(levelOf(leader)).toBe(0);
+      expect(levelOf(leader)).toBe(4);
 
       await cluster.setHandlers(a, handlers[0]);
       expect((await put(follower.url)).status).toBe(200);
@@ -96,7 +96,7 @@ describe("a cluster below the floor level", () => {
       expect(error.message).toMatch(new RegExp(`: node ${other.id} \\(.+\\) runs a release before 0\\.7\\.0$`));
       expect(error.hint).toContain("upgrade every node to 0.7.0 first");
       await world.sleep(3000);
-      expect(cluster.nodes.map(levelOf)).toEqual([0, 0, 0]);
+      expect(cluster.nodes.map(levelOf)).toEqual([4, 4, 4]);
     }),
   );
 
@@ -112,7 +112,7 @@ describe("a cluster below the floor level", () => {
       cluster.start(older.id);
       await upgrade(scene, behind);
       await world.sleep(15_000);
-      expect(levelOf(behind)).toBe(0);
+      expect(levelOf(behind)).toBe(4);
       cluster.heal();
       await until(() => behind.node.view(0).ready); // an exit would fail the test
     }));
@@ -147,7 +147,7 @@ describe("POST /v1/level", () => {
         applied: "no",
         message: expect.stringMatching(new RegExp(`: node ${other.id} \\(.+\\) runs an older build`)),
       });
-      expect(levelOf(leader)).toBe(0);
+      expect(levelOf(leader)).toBe(4);
     }));
 
   test.each(["leader", "follower"])("succeeds on a %s although leadership is lost before the commit", (via) =>

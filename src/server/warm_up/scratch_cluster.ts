@@ -23,7 +23,7 @@ import {
 } from "../../storage/mod.ts";
 import { type Clock, defaultLimits } from "../../store/groups/mod.ts";
 import { Store, ValueCache } from "../../store/mod.ts";
-import { clusterIdBytes, defaultSpace, supportedLevel, writeLevel, writeRules } from "../../wire/mod.ts";
+import { clusterIdBytes, defaultSpace, writeRules } from "../../wire/mod.ts";
 import { assembleNode, type Assembly, healthInMemory } from "../assemble_node.ts";
 import { MemoryNetwork } from "./memory_network.ts";
 
@@ -55,7 +55,7 @@ export class ScratchCluster {
 
   /** Null while no leader is ready. */
   get leader(): ServiceContext | null {
-    return this.members.find(({ node }) => node.isEstablishedLeader(groupZero)) ?? null;
+    return this.members.find(({ node }) => node.isEstablishedLeader(groupZero) && node.view(groupZero).ready) ?? null;
   }
 
   /** Starts the nodes, which stop with `running`. Calls `beforeNode` for each. */
@@ -73,11 +73,10 @@ export class ScratchCluster {
     }
   }
 
-  /** Raises the feature level. With `hasUsers`, also enables authentication, and returns the token of a user. */
+  /** With `hasUsers`, enables authentication, and returns the token of a user. */
   async configure({ node, access }: ServiceContext, hasUsers: boolean): Promise<string | null> {
     const write = (commands: Uint8Array): Promise<unknown> =>
       new Promise((done) => node.write(groupZero, { commands, count: 1 }, done));
-    await write(written(writeLevel, supportedLevel));
     if (!hasUsers) return null;
     const secret = new Uint8Array(0);
     const right = { access: "readwrite", space: defaultSpace, start: Buffer.from("/"), end: Buffer.from("0") } as const;
@@ -131,7 +130,6 @@ export class ScratchCluster {
         newMachine: (group) => new Store(id, { segments: segments.of(group), cache }),
       },
       health: healthInMemory(cache, capacityBytes),
-      founds: false,
       exit: throwUncaught,
     };
   }

@@ -4,7 +4,7 @@
  */
 import type { Random } from "../../lib/random.ts";
 import { mark } from "../../lib/simulation.ts";
-import { defaultSpace, floorLevel } from "../../wire/mod.ts";
+import { defaultSpace, featureLevels, floorLevel } from "../../wire/mod.ts";
 import type { Plan } from "../run/plan.ts";
 import { between, happens, pick, sample, streamOf } from "../run/random_draws.ts";
 import { check } from "../run/violation.ts";
@@ -23,13 +23,12 @@ export function upgradePlanOf(plan: Plan): Plan {
 export async function upgradeCluster(cluster: WholeCluster): Promise<void> {
   const random = streamOf(cluster.plan.seed, "upgrade");
   const { hosts } = cluster;
-  const level = random.integer(0, floorLevel - 1);
   const isTooOld = hosts.length > 1 && happens(random, 0.5);
-  cluster.founds = false;
+  // The simulated builds write cluster records at any level, which the images of lower levels would lose.
+  cluster.foundingLevel = random.integer(featureLevels.records, floorLevel - 1);
   for (const host of hosts) cluster.stateOf(host).build = isTooOld ? "older" : "previous";
   cluster.start();
   await awaitOneLeader(cluster);
-  cluster.raiseLevel(level);
   const stopWriting = startWriting(cluster, random);
   await cluster.sleep(between(random, 100, 1000));
 

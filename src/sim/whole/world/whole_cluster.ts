@@ -13,7 +13,7 @@ import { CallChecker } from "../checks/calls.ts";
 import { type MachineState, type SimSecurity, WholeNode } from "./whole_node.ts";
 import { streamOf, happens, pick } from "../../run/random_draws.ts";
 import type { ProaError } from "../../../lib/errors.ts";
-import { defaultSpace } from "../../../wire/mod.ts";
+import { defaultSpace, supportedLevel } from "../../../wire/mod.ts";
 import { assert } from "../../../lib/assert.ts";
 import type { ServiceLimits } from "../../../service/limits.ts";
 import { SimClock } from "../../world/clock.ts";
@@ -72,8 +72,7 @@ export class WholeCluster extends Cluster {
   haveFaultsEnded = false;
   serviceLimits: Partial<ServiceLimits> = {};
   checksRetention = false;
-  /** Whether the first leader sets the level of this build. */
-  founds = true;
+  foundingLevel = supportedLevel;
   /** Called when a node ends itself. */
   onExit: (error: ProaError) => void = (error) => this.fail(error);
   /** Called when a node has opened its ports. */

@@ -80,7 +80,7 @@ interface NodeWorld extends Pick<Cluster, "plan">, TargetWorld {
   /** Null if nodes scrub only on request. */
   readonly scrubTimes: ScrubTimes | null;
   readonly etcdMethods: Map<string, Rpc>;
-  readonly founds: boolean;
+  readonly foundingLevel: number;
   readonly onExit: (error: ProaError) => void;
   newSecurity(host: Host, logger: Logger): SimSecurity | null;
   stateOf(host: Host): MachineState;
@@ -138,7 +138,7 @@ export class WholeNode {
       config: { ...config, ...own, ...(this.security !== null && { transportKind: "tcp" }) },
       ports: { ...ports, transport: peerPort, wallTime, ...(scrubSchedule && { scrubSchedule }) },
       health: { ...healthOf(host, machine, cache), process: random.integer(1, 2 ** 30) },
-      founds: cluster.founds,
+      foundingLevel: cluster.foundingLevel,
       exit: (error) => cluster.onExit(error),
     };
     const assembled = assembleNode(assembly, this.running);

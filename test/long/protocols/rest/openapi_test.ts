@@ -36,7 +36,7 @@ test("scrubs and erasures give the documented statuses", () =>
 test("an alarm gives the documented statuses", () => askDuringAlarm(api));
 test("three nodes give the documented statuses", () => inVirtualTime(withJoiner, (scene) => askThree(api, scene)));
 test("a cluster below the floor level gives the documented statuses", () =>
-  inVirtualTime({ level: 0 }, async ({ cluster, leader, follower, other }) => {
+  inVirtualTime({ level: 4 }, async ({ cluster, leader, follower, other }) => {
     for (const { id } of [follower, other]) await cluster.setHandlers(id, null);
     expect((await api.ask(leader.url, "POST /v1/level", json({ level: 9 }))).status).toBe(409);
   }));
