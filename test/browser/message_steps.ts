@@ -104,5 +104,3 @@ export async function revertsWithMessage(page: Page, root: Client, host: LocalHo
   await button(page, "Cancel").click();
   expect([await newestMessage(), (await root.get("undo/a"))?.text]).toEqual([`${message}!`, "2"]);
 }
-
-/** The cluster's feature level is too low for messages. */

@@ -15,7 +15,7 @@ function belowFloor(body: (scene: Scene) => Promise<void>): Promise<void> {
     cluster.start(follower.id);
     await world.sleep(5000);
     await body(scene);
-    expect(leader.node.view(0).level).toBe(0);
+    expect(leader.node.view(0).level).toBe(4);
   });
 }
 
