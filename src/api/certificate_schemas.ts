@@ -23,13 +23,18 @@ export const clientCertificates = z.strictObject({
 });
 
 export const revokedCertificate = clientCertificate.extend({
-  remaining_access: z.strictObject({
-    password: z.boolean().nullable().describe("whether the user can sign in with a password; null for an unknown user"),
-    certificates: z.array(text).describe("the serial numbers of the user's valid certificates in the list"),
-    anonymous: z.boolean().describe("whether this node serves clients without any credentials"),
-    trusted_issuer: z
-      .boolean()
-      .nullable()
-      .describe("whether the given certificates lead to a CA that this node trusts; null for a serial number"),
-  }),
+  remaining_access: z
+    .strictObject({
+      password: z
+        .boolean()
+        .nullable()
+        .describe("whether the user can sign in with a password; null for an unknown user"),
+      certificates: z.array(text).describe("the serial numbers of the user's valid certificates in the list"),
+      anonymous: z.boolean().describe("whether this node serves clients without any credentials"),
+      trusted_issuer: z
+        .boolean()
+        .nullable()
+        .describe("whether the given certificates lead to a CA that this node trusts; null for a serial number"),
+    })
+    .optional(),
 });

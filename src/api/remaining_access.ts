@@ -11,6 +11,7 @@ export function remainingAccessHints({
   name,
   remaining_access: remaining,
 }: Json<"revokedCertificate">): readonly Hint[] {
+  if (remaining === undefined) return [];
   const { password, certificates, anonymous, trusted_issuer: isTrusted } = remaining;
   const hints: Hint[] = [];
   if (isTrusted === false)

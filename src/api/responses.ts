@@ -293,7 +293,10 @@ export const status = z.object({
               "unreadable: its version is too old for the next entry",
           ),
         active: z.boolean().describe("false once the peer has been silent for the silence timeout, until it responds"),
-        silent_ms: number.nullable().describe("since its last response or the election; null while the space is idle"),
+        silent_ms: number
+          .nullable()
+          .optional()
+          .describe("since its last response or the election; null while the space is idle"),
       }),
     )
     .describe("on the leader: the other nodes"),
@@ -470,7 +473,7 @@ export const caStatus = z.object({
   waiting_for: ids.describe("the members that have not yet applied the last step of a rotation"),
   missed_by: ids.describe("the members that a forced rotation has left out, until they return"),
   exposed_to: ids.describe("the removed or left-out members that may expose the key of the CA that signs"),
-  inherited: z.boolean().describe("whether that CA is from before a restore or recovery"),
+  inherited: z.boolean().optional().describe("whether that CA is from before a restore or recovery"),
 });
 
 export * from "./certificate_schemas.ts";

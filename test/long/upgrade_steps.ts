@@ -41,9 +41,6 @@ export const upgradeSteps: readonly UpgradeStep[] = [
       `${name}: no longer includes "times_unsupported"`,
       "The error reason `times_unsupported`",
     ]),
-    ...["silent_ms", "inherited", "remaining_access"].flatMap((field) =>
-      ["is now required", "no longer includes undefined"].map((change) => [`${field}: ${change}`, `\`${field}\``]),
-    ),
   ].map(([name, changelog]) => ({ program: "declarations", name, changelog })),
 ];
 

@@ -23,7 +23,7 @@ function exposedCaFindings({ ca, isManaged }: Examination): readonly Finding[] {
   const disks = [
     ...(removed.length > 0 ? [`the disk of the removed ${nodesText(removed)}`] : []),
     // Nodes that were restored with their own certificates do not use the CA in their data.
-    ...(ca.inherited && isManaged ? ["the disks from before the restore or recovery"] : []),
+    ...(ca.inherited === true && isManaged ? ["the disks from before the restore or recovery"] : []),
   ];
   if (disks.length === 0) return [];
   const message = `${listText(disks)} may hold the key of the CA`;
