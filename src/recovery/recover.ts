@@ -14,11 +14,11 @@ import {
   createRestoredDirectory,
   replaceDirectory,
   isEtcdMemberDirectory,
+  recordPlainEncoding,
   securityCopy,
   topLevelFiles,
   type OfflineSegments,
 } from "../storage/mod.ts";
-import { recordPlainEncoding } from "../server/replica/value_encoding.ts";
 import { endSavedRotation, markCaInherited } from "./restored_ca.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";

@@ -80,6 +80,7 @@ export { lostIdentity } from "./identity_copy.ts";
 export * from "./data_files.ts";
 export * from "./etcd_directory.ts";
 export * from "./state_files.ts";
+export * from "./codec_record.ts";
 export * from "./incomplete_recovery.ts";
 export * from "./permissions.ts";
 export { HeldDirectory } from "./held_directory.ts";

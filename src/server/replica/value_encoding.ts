@@ -4,15 +4,14 @@
  * Format (0.2.0): the log holds commands in the plain encoding. Such a cluster keeps that encoding, because its program
  * may rely on it, and a request id identifies its command by the bytes.
  */
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import type { NodeReport } from "../../api/node_status.ts";
-import type { Membership, NodeId } from "../../raft/mod.ts";
+import type { NodeId } from "../../raft/mod.ts";
 import type { MachineNode } from "../../raft_app/mod.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
 import type { PeerApi } from "../../service/routing/peer_api.ts";
-import { codecFile, readStateJson, securityFile, writeStateFile } from "../../storage/mod.ts";
+import { codecFile, isUnrecordedPlain, readStateJson, writeCodecRecord } from "../../storage/mod.ts";
 
 /** Null while the members have to be asked. */
 const record = z.object({ format: z.literal(1), exact_values: z.boolean().nullable() });
@@ -22,23 +21,6 @@ const surveyPauseMs = { min: 50, max: 10_000 };
 /** Null if the directory has no record. Throws DATA_CORRUPT. */
 export function readCodecRecord(data: string): z.infer<typeof record> | null {
   return readStateJson(join(data, codecFile), record);
-}
-
-/** Records a plain encoding that only `membership` reveals. Call it before that membership is replaced. */
-export function recordPlainEncoding(data: string, membership: Membership): void {
-  if (isUnrecordedPlain(data, membership)) writeCodecRecord(data, false);
-}
-
-/**
- * Format (0.2.0): a directory has neither a codec record nor a security file. A new or restored directory lacks both too,
- * but no leader has recorded the directories of its members.
- */
-function isUnrecordedPlain(data: string, { directories }: Membership): boolean {
-  return directories.length > 0 && ![codecFile, securityFile].some((name) => existsSync(join(data, name)));
-}
-
-function writeCodecRecord(data: string, isExact: boolean | null): void {
-  writeStateFile(join(data, codecFile), `${JSON.stringify({ format: 1, exact_values: isExact })}\n`);
 }
 
 export class ValueEncoding {
