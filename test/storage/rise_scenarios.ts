@@ -63,7 +63,7 @@ async function recordRise(cluster: SampleCluster, programs: Record<number, reado
       process.kill(pid, "SIGCONT");
       if (running.includes(3)) cluster.start(3);
       await cluster.untilAtFloor(running);
-      await cluster.untilCheckpointed(1);
+      if (cluster.ids.length === 1) await cluster.untilCheckpointed(1); // the other samples have no values to move
       await cluster.output(`put '${acknowledged.key}' ${acknowledged.value}`, [1]);
       progress++;
       await cluster.output(`put '${acknowledged.key}' ${acknowledged.value}`, [1]); // its calls follow the acknowledgement
