@@ -6,6 +6,7 @@ import { lineageField } from "../../src/service/cluster/lineage.ts";
 import { jsonObject, proa } from "../cli/proa.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { execFileSync } from "../helpers/child_process.ts";
+import { beforeFirstElection } from "../cluster/virtual_cluster.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
@@ -37,6 +38,18 @@ test("a new cluster never looks like a release without lineages, which every cli
     expect(fields).toContainEqual({ lineage: null });
   });
 });
+
+test("a backup that is requested before the first election has the lineage", () =>
+  beforeFirstElection(
+    async ({ nodes }) => {
+      const headers = { "X-Proa-Timeout-Ms": "30000" };
+      const save = async ({ url }) => Buffer.from(await (await fetch(`${url}/v1/snapshot`, { headers })).bytes());
+      const backups = await Promise.all(nodes.map(save));
+      const lineage = await until(() => lineageField(nodes[0].node).lineage);
+      expect(backups.map((backup) => backup.includes(lineage))).toEqual([true, true, true]);
+    },
+    { writeMs: 100 },
+  ));
 
 test("a restore and a recovery of a released cluster have its id as their lineage", () =>
   inTempDirectory(async (directory) => {

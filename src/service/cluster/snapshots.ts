@@ -1,5 +1,6 @@
 /** Opens a snapshot of a space that this node hosts. */
-import { reauthorize, awaitApplied, newestRevision, streamGuard } from "../call.ts";
+import { reauthorize, awaitApplied, type Call, newestRevision, remainingMs, streamGuard } from "../call.ts";
+import { waitError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import type { SnapshotStream } from "./snapshot_streams.ts";
@@ -13,7 +14,7 @@ export const openSnapshot = operation<"linearizable" | "stale", SnapshotStream>(
     const { snapshots, group } = call.context;
     await newestRevision(call, consistency);
     // That read may have been forwarded, but the snapshot is of the local replica.
-    if (consistency === "linearizable") await awaitApplied(call);
+    if (consistency === "linearizable") await awaitApplied(call).then(() => awaitFounding(call));
     const snapshot = await snapshots.open(group, call.deadline);
     try {
       // The space may have advanced while the snapshot was opened, and the policy must be at least as new.
@@ -27,3 +28,11 @@ export const openSnapshot = operation<"linearizable" | "stale", SnapshotStream>(
     return snapshot;
   },
 });
+
+/** A backup from before the first command of a new cluster would lack the lineage, and count as that of another cluster. */
+async function awaitFounding(call: Call): Promise<void> {
+  const { node, access } = call.context;
+  const timeoutMs = remainingMs(call);
+  const outcome = await access.freshness.wait(() => !node.isFounder || node.view(groupZero).level > 0, call.deadline);
+  if (outcome !== "ready") throw waitError("other", outcome, { node, group: groupZero }, timeoutMs);
+}
