@@ -42,6 +42,8 @@ transportConformance("TCP", async ({ clusterIdOf1 }) => {
   };
 });
 
+const acknowledgement = Uint8Array.of(0);
+
 describe("TCP connections", () => {
   test("the transport reconnects to a restarted peer", async () => {
     const ports = { 1: await freePort(), 2: await freePort() };
@@ -222,7 +224,10 @@ describe("sending over TCP", () => {
   test("a mostly idle connection is kept while the peer keeps reading", async () => {
     await withBarePeer({ limits: { drainTimeoutMs: 40 }, paused: false }, async (node, sockets) => {
       let received = 0;
-      sockets[0]?.on("data", (chunk) => (received += chunk.length));
+      sockets[0]?.on("data", (chunk) => {
+        received += chunk.length;
+        sockets[0].write(acknowledgement);
+      });
       for (let round = 0; round < 3; round++) {
         node.send([heartbeat({ to: 2, round })]);
         await pause(100);
@@ -244,6 +249,7 @@ describe("sending over TCP", () => {
       using _clock = { [Symbol.dispose]: () => void (performance.now = now) };
       socket?.on("data", (chunk) => {
         received += chunk.length;
+        socket.write(acknowledgement);
         socket.pause();
         setTimeout(() => socket.resume(), chunk.length / bytesPerMs);
       });
