@@ -52,10 +52,16 @@ test("values survive eviction, a transfer, a restart and the loss of their folde
     const client = connect({ endpoints: ports.slice(3, 5).map((port) => `127.0.0.1:${port}`), timeoutMs: 30_000 });
     try {
       for (const id of [1, 2]) await start(id);
-      await until(() => [1, 2].every((id) => nodeOf(id).view(0).level >= 7));
+      await until(() => [1, 2].every((id) => nodeOf(id).view(0).ready));
       let revision = 0;
       for (const [at, value] of values.entries()) ({ revision } = await client.put(`${at}`, value));
-      await until(() => [1, 2].every((id) => nodeOf(id).inspect(0).log.compacted.index > 10));
+      // Node 3 must get the values in a snapshot.
+      const { appliedIndex } = nodeOf(1).view(0);
+      const isCompacted = (id: number): boolean => {
+        nodeOf(id).compactLog(0);
+        return nodeOf(id).inspect(0).log.compacted.index > appliedIndex / 2;
+      };
+      await until(() => [1, 2].every(isCompacted));
       await start(3);
       await until(() => [1, 2, 3].every((id) => nodeOf(id).view(0).revision === revision));
       for (const id of [1, 2, 3]) await expectValues(id);
