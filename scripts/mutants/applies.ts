@@ -24,7 +24,7 @@ export const applyMutants: readonly Mutant[] = [
   }),
   wholeMutant("apply: only a guarded apply marks its revision", {
     file: apply,
-    find: "[asDeployment]: prepared.hotfixes !== null",
+    find: "[asDeployment]: true",
     replace: "[asDeployment]: request.failOnHotfix === true",
   }),
   wholeMutant("apply: the guard permits one hotfix", {
