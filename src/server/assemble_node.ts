@@ -9,7 +9,7 @@ import { Node, type NodeConfig, type NodePorts, type NodeService } from "../stor
 import type { ValueCache } from "../store/mod.ts";
 import { type BackgroundTask, startTask } from "./background_task.ts";
 import { drain } from "./drain.ts";
-import { awaitingFloor, floorTask } from "./floor_task.ts";
+import { floorTask } from "./floor_task.ts";
 import { foundCluster } from "./founding.ts";
 import { GuardedTransport, HealthMonitor, type MonitorOptions } from "./health/mod.ts";
 import { type Member, memberOf } from "./member.ts";
@@ -78,12 +78,12 @@ export function assembleNode(assembly: Assembly, running: AsyncDisposableStack):
   const monitor = new HealthMonitor(node, { ...health, transport, clock, logger, autoCompaction });
   node.health = monitor;
   running.defer(() => monitor.stop());
-  node.floorObstacle = awaitingFloor;
+  const floor = floorTask(node, exit);
   running.defer(foundCluster(node, foundingLevel));
   return {
     node,
     member: memberOf(node),
-    listen: (options) => openPorts(node, { config, logger, exit }, options, running),
+    listen: (options) => openPorts(node, { config, logger, floor }, options, running),
   };
 }
 
@@ -110,7 +110,7 @@ export function healthInMemory(cache: ValueCache, memoryLimitBytes: number): Ass
 
 async function openPorts(
   node: Node,
-  { config, logger, exit }: Pick<Assembly, "config" | "exit"> & Pick<Assembly["ports"], "logger">,
+  { config, logger, floor }: Pick<Assembly, "config"> & Pick<NodePorts, "logger"> & { readonly floor: BackgroundTask },
   { etcd: etcdPort, withAddresses, onServicePort, ...options }: ListenOptions,
   running: AsyncDisposableStack,
 ): Promise<ListeningNode> {
@@ -143,7 +143,7 @@ async function openPorts(
     etcd,
     serve(tasksOf) {
       running.defer(() => drain(node, service, etcd));
-      for (const task of [floorTask(node, exit), new SpareKeeper(node, logger), ...(tasksOf?.(context) ?? [])])
+      for (const task of [floor, new SpareKeeper(node, logger), ...(tasksOf?.(context) ?? [])])
         running.defer(startTask(task, context, logger));
     },
   };

@@ -4,22 +4,33 @@
  */
 import { ProaError } from "../lib/errors.ts";
 import { nodesWith } from "../lib/phrases.ts";
-import { awaitApplied } from "../service/call.ts";
+import { awaitApplied, type Call } from "../service/call.ts";
 import { agreeOnLevel, membersBelow, membersThatRun, silentMembers } from "../service/cluster/level.ts";
 import { type MemberStatus, statusOfMembers } from "../service/cluster/member_statuses.ts";
+import { changeMembers } from "../service/cluster/members.ts";
 import { groupZero } from "../service/group.ts";
 import type { Node } from "../store/groups/mod.ts";
 import { floorLevel, previousRelease } from "../wire/mod.ts";
 import type { BackgroundTask } from "./background_task.ts";
 
 /** The obstacle of a node until an attempt has found a cause. */
-export const awaitingFloor = `the cluster has not reached feature level ${floorLevel} yet`;
+const awaitingFloor = `the cluster has not reached feature level ${floorLevel} yet`;
+
+const remedy = "start all members, or remove those that are gone";
 
 /** A member that responds at all is usually much faster, and the next attempt asks again. Milliseconds. */
 const surveyMs = 4000;
+/** The leader verifies the remaining members first. Milliseconds. */
+const removalMs = 30_000;
 
-/** Calls `exit` with the reason why this node must end. It would otherwise block all writes whenever it leads. */
+/**
+ * Call it before the node's first turn. The task calls `exit` with the reason why this node must end. The node would
+ * otherwise block all writes whenever it leads.
+ */
 export function floorTask(node: Node, exit: (error: ProaError) => void): BackgroundTask {
+  node.floorObstacle = awaitingFloor;
+  const { log, isVoter } = node.inspect(groupZero);
+  const isJoining = log.lastIndex === 0 && !isVoter;
   const isDone = (): boolean => node.floorObstacle === null;
   let hasSeenLeader = false;
   return {
@@ -41,20 +52,32 @@ export function floorTask(node: Node, exit: (error: ProaError) => void): Backgro
         const members = await statusOfMembers({ ...call, deadline: call.context.clock.now() + surveyMs });
         if (isDone()) return true;
         const [older, silent] = [membersBelow(floorLevel, members), silentMembers(members)];
-        const cause = silent.length > 0 ? `${nodesWith(silent, "does", "do")} not respond` : error.message;
+        const cause = silent.length > 0 ? `${nodesWith(silent, "does", "do")} not respond; ${remedy}` : error.message;
         node.floorObstacle = `${awaitingFloor}: ${cause}`;
         if (older.length === 0) throw error.with({ message: node.floorObstacle });
-        exit(olderMemberError(node, older));
+        if (isJoining) await leave(call);
+        exit(olderMemberError(node, older, isJoining));
       }
       return true;
     },
   };
 }
 
-function olderMemberError({ id }: Node, older: readonly MemberStatus[]): ProaError {
-  return new ProaError(
-    "UPGRADE_NEEDED",
-    `Node ${id} cannot run in this cluster: ${membersThatRun(older)} a release before ${previousRelease}`,
-    { hint: `upgrade every node to ${previousRelease} first, or stop all nodes and start them with this executable` },
-  );
+/**
+ * A joining node can read the release of the members only once it has their users, and may be a voter by then. Its exit
+ * could end the quorum, so it keeps running until it is removed.
+ */
+async function leave({ context, caller }: Call): Promise<void> {
+  const { node, clock } = context;
+  if (node.view(groupZero).removed) return;
+  const call = { context, caller, deadline: clock.now() + removalMs };
+  await changeMembers(call, { request: { kind: "remove", id: node.id }, plan: false });
+}
+
+function olderMemberError({ id }: Node, older: readonly MemberStatus[], hasLeft: boolean): ProaError {
+  const reason = `${membersThatRun(older)} a release before ${previousRelease}`;
+  const upgrade = `upgrade every node to ${previousRelease} first, or stop all nodes and start them with this executable`;
+  return new ProaError("UPGRADE_NEEDED", `Node ${id} cannot run in this cluster: ${reason}`, {
+    hint: hasLeft ? `${upgrade}. Node ${id} was removed: join again with an empty directory and a new id` : upgrade,
+  });
 }

@@ -1,5 +1,6 @@
 /** The feature level: the rise to the floor, the guard against older members, and `POST /v1/level`. */
 import { describe, expect, test } from "bun:test";
+import { serverOf } from "../../src/sim/world/incarnation.ts";
 import { floorLevel, supportedLevel } from "../../src/wire/mod.ts";
 import { beforeFirstElection, inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
@@ -99,6 +100,25 @@ describe("a cluster below the floor level", () => {
       expect(cluster.nodes.map(levelOf)).toEqual([4, 4, 4]);
     }),
   );
+
+  test("removes a node that has joined older members before it ends, even if it is a voter by then", () =>
+    inVirtualTime({ ...low, nodes: 1, joiners: 1 }, async (scene) => {
+      const { cluster, world, leader } = scene;
+      await downgrade(scene, leader);
+      const change = (body) => send(leader.url, "POST /v1/members", { body, headers: patient });
+      const exits = [];
+      world.onExit = (error) => {
+        exits.push(error);
+        cluster.kill(2);
+      };
+      await change({ add: serverOf(2) });
+      await cluster.join(2);
+      await until(() => cluster.at(2).node.view(0).appliedIndex === leader.node.view(0).appliedIndex);
+      expect((await change({ promote: 2 })).status).toBe(200);
+      const [{ hint }] = await until(() => exits.length > 0 && exits);
+      expect(hint).toContain("Node 2 was removed");
+      expect((await put(leader.url)).status).toBe(200);
+    }));
 
   test("does not end a node that is merely behind, beside an older member that has returned", () =>
     inVirtualTime({ ...low, nodes: 5 }, async (scene) => {
