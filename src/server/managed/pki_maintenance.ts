@@ -6,6 +6,7 @@ import { type ListenAddress, listenAt } from "../../api/listen_address.ts";
 import { isMemberName, memberSubject, certificateLifetimeMsDefault } from "../../net/tls/member_certificate.ts";
 import type { NodeService, Node } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
+import { floorObstacleOf } from "../../service/errors.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import { spacesNamed } from "../../service/cluster/membership_errors.ts";
 import { awaitSpaceVoters } from "../../service/spaces/space_voters.ts";
@@ -319,6 +320,7 @@ export class PkiMaintenance {
         const { node } = call.context;
         if (node.view(0).removed || member.seeds.length === 0) return true;
         if (!node.view(0).ready && node.status(0).members.voters.includes(id)) return false; // an ordinary outage
+        if (floorObstacleOf(node) !== null) return false; // the task for the floor level reports the cause
         if (!node.view(0).ready) throw new ProaError("NO_LEADER", `no leader has reached this node at ${replicate}`);
         const records = await newestRecords(call);
         if (!pki.has("root.crt")) return false; // the CA key has not arrived yet
