@@ -194,7 +194,8 @@ async function saveSpaces(
   const outcome: SavedBackup = { saved: [await save(defaultSpace)], missing: [], previous: [] };
   const skip = (space: string, error: unknown): [] => {
     if (!(error instanceof ProaError) || error.code === "LOCAL_RESOURCE") throw error; // writing the backup failed
-    if (error.code === "DATA_CORRUPT") throw error; // another node can save the whole backup
+    // Another node, or a client of that node's release, can save the whole backup.
+    if (error.code === "DATA_CORRUPT" || error.code === "UPGRADE_NEEDED") throw error;
     const missing = { space, reason: error.message };
     outcome.missing.push(missing);
     encoder?.skipSpace(missing);

@@ -63,6 +63,17 @@ test("an encrypted backup to a directory names the unencrypted file of a removed
     expect(notes).toEqual([expect.stringMatching(/removed\.snapshot is left .* not encrypted$/)]);
   }));
 
+test("a backup from an outdated node fails, and keeps the earlier files", () =>
+  inTempDirectory(async (directory) => {
+    await toDirectory(directory, sourceOf({ a: "saved" }));
+    const otherSpaces = () => Promise.reject(new ProaError("UPGRADE_NEEDED", "Cannot use node 1"));
+    const error = await toDirectory(directory, { ...sourceOf({ a: "saved" }, 2), otherSpaces }).catch((error) => error);
+    expect([error.code, spacesIn(directory, { isOld: false }).toSorted()]).toEqual([
+      "UPGRADE_NEEDED",
+      ["a 1", "default 1"],
+    ]);
+  }));
+
 test("a backup to a directory sets the earlier files aside if it cannot list the spaces", () =>
   inTempDirectory(async (directory) => {
     await toDirectory(directory, sourceOf({ a: "saved" }));
