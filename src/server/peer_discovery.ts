@@ -210,10 +210,14 @@ export class PeerDiscovery {
         : `--servers and --cluster (it has ${other.cluster}, this one ${cluster})`;
     const listOf = (servers: readonly Server[]): string =>
       servers.map((one) => `${one.id},${one.replicate},${one.service}`).join(";");
+    // Empty nodes with the same flags derive the same cluster id.
+    const hasSameFlags = other.cluster === cluster && listOf(other.servers) === listOf(member.servers);
     logger.log("error", `node ${id} belongs to another cluster`, {
       its_servers: listOf(other.servers),
       our_servers: listOf(member.servers),
-      change: `give all nodes the same ${flags}, and start the one that was wrong with an empty --data directory`,
+      change: hasSameFlags
+        ? "check --data; after a restore, restore every node from the same backup, with the same options and release"
+        : `give all nodes the same ${flags}, and start the one that was wrong with an empty --data directory`,
     });
   }
 
