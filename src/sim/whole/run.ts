@@ -50,10 +50,12 @@ export async function runWholeSeed(
     cluster.trace.note(name.length, () => `mark: ${name}`);
   };
   simulation.pageSizeMax = pick(streamOf(seed, "pages"), [1, 2, 3, Infinity, Infinity, Infinity]);
-  simulation.orderedKeysMax = pick(streamOf(seed, "queues"), [0, 1, 20, Infinity, Infinity, Infinity]);
   // In a small budget, ordinary requests wait for their turn, and a revision of a few keys is large.
   const workBytesMax = pick(streamOf(seed, "memory"), [workBytesMin, 32 * 1024, null, null]);
   if (workBytesMax !== null) cluster.serviceLimits = { workBytesMax };
+  // A crowd that reads whole queues would starve all other requests in such a budget.
+  const orderedKeysMax = pick(streamOf(seed, "queues"), [0, 1, 20, Infinity]);
+  simulation.orderedKeysMax = workBytesMax === null ? orderedKeysMax : Infinity;
   await loadBackupDownload();
   const recentNames = new Set<string>();
   const stopObserving = observeLibrary((name) => {
