@@ -80,7 +80,7 @@ export interface Suite {
   readonly idleSeconds: number;
   /** The one-way delay between the nodes, which then also use TLS and users. */
   readonly delayMs?: number;
-  /** Also runs the library on the nodes of `--before`. On nodes up to 0.6.0, its waiters act as those of that release. */
+  /** Also runs the library on the nodes of `--before`. */
   readonly hasLocks?: true;
 }
 
