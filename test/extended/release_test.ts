@@ -35,8 +35,8 @@ test("a release for this machine installs and runs", async () => {
     for (const name of ["zod", "preact", "@peculiar/asn1-x509", "BoringSSL"]) expect(notices).toContain(`\n${name} `);
     const installed = await run("sh", [join(release, "install.sh"), "--dir", join(home, "bin")]);
     expect(installed.stdout).toContain("installed proa ");
-    // Compatibility (0.3.0): a copy of that installer can install this release.
-    const released = await run("git", ["show", "f19bdd1e:install.sh"], { cwd: root });
+    // Compatibility (0.7.0): a copy of that installer can install this release.
+    const released = await run("git", ["show", "c73734a1:install.sh"], { cwd: root });
     const byReleased = await run("sh", ["-s", "--", "--from", release, "--dir", home], { stdin: released.stdout });
     expect(byReleased.stdout).toContain("installed proa ");
     const version = await run(join(home, "bin", "proa"), ["version"], { cwd: home });

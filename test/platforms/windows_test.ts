@@ -109,7 +109,7 @@ check("hints and XDG_STATE_HOME take paths with a drive letter", async () => {
   const status = (): Promise<string> =>
     machine.command("cmd", "/c", String.raw`set XDG_STATE_HOME=C:\state& C:\proa.exe demo status 2>&1& exit 0`);
   expect(await status()).toContain(String.raw`C:\state\proa\demo`);
-  // Compatibility (0.3.0): the demo that it has created stays in use.
+  // Format (0.3.0): the demo that it has created stays in use.
   mkdirSync(onC(`${machine.profile}/.local/state/proa/demo`), { recursive: true });
   expect(await status()).toContain(String.raw`\.local\state\proa\demo`);
 });
