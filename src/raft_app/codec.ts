@@ -43,7 +43,7 @@ export function encodePlain(codec: Codec, value: unknown): Uint8Array {
 function createCodec({ isExact, isCanonical }: { readonly isExact: boolean; readonly isCanonical: boolean }): Codec {
   const extensionCodec = new ExtensionCodec();
   const encoder = new Encoder({ extensionCodec, ignoreUndefined: true, maxDepth: depthMax.any, sortKeys: isCanonical });
-  const decoder = new Decoder({ extensionCodec });
+  const decoder = new Decoder({ extensionCodec, maxDepth: depthMax.any });
   const changesInArray = (item: unknown): boolean => needsEscape(item) || (item === undefined && isExact);
   /** The encoder offers neither strings nor `undefined` to extensions, so their containers call this. */
   const escaped = (value: unknown): unknown => {
