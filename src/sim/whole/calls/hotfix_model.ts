@@ -1,4 +1,5 @@
 /** Which keys an apply must report as hotfixes: an independent model of src/client/last_write.ts (U27). */
+import { lacksSeparator } from "../../../lib/key_text.ts";
 import { matches } from "../../checks/matches.ts";
 import type { RecordedTimes } from "../../checks/recorded_times.ts";
 import type { Change } from "../../model/reference_history.ts";
@@ -14,7 +15,7 @@ export interface ReadInterval {
   /** The revision of the read. Default: the current revision. */
   readonly until?: number;
   /** See {@link newestDeployment}. */
-  readonly newestDeployed: number;
+  readonly newestDeployed: (key: string) => number;
 }
 
 /** What a read of `key` may find: each hotfix, and null for a write that is no hotfix, or for no write. */
@@ -28,7 +29,7 @@ export function possibleHotfixes(
   return [initial, ...later].flatMap((change) => {
     if (change === undefined || change.annotation?.isDeployment === true) return [null];
     if ((change.version ?? change.previous)?.lease !== 0) return [null];
-    if (change.version === null && change.revision < newestDeployed) return [null];
+    if (change.version === null && change.revision < newestDeployed(key)) return [null];
     // A compaction erases a delete.
     if (change.version === null && change.revision <= first.compactedRevision) return [null];
     const history = changes.filter(({ revision }) => revision <= change.revision);
@@ -42,14 +43,31 @@ export function possibleHotfixes(
   });
 }
 
-/** The newest deployment among the keys that `span` has at `revision`, or 0. It has accepted every older delete. */
-export function newestDeployment(store: ReferenceStore, span: KeySpan, revision = store.revision): number {
+/**
+ * For a key, the newest deployment that has accepted its older deletes, or 0. Only the keys that `span` has at `revision`
+ * show a deployment, which is known to cover the innermost folder around its remaining keys.
+ */
+export function newestDeployment(
+  store: ReferenceStore,
+  span: KeySpan,
+  revision = store.revision,
+): (key: string) => number {
   const changes = store.changesAfter(0).filter((change) => isIn(change.key, span) && change.revision <= revision);
   const latest = [...new Map(changes.map((change) => [change.key, change])).values()];
   const deployed = latest.filter(
     ({ version, annotation }) => version?.lease === 0 && annotation?.isDeployment === true,
   );
-  return Math.max(0, ...deployed.map((change) => change.revision));
+  const deployments = [...Map.groupBy(deployed, (change) => change.revision)];
+  return (key) => Math.max(0, ...deployments.flatMap(([at, written]) => (isInFolderOf(written, key) ? at : [])));
+}
+
+/** Whether `key` begins with each prefix that all `written` keys share and that ends with a separator. */
+function isInFolderOf(written: readonly Change[], key: string): boolean {
+  const textOf = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
+  const [first = "", ...others] = written.map((change) => textOf(change.key));
+  return Array.from({ length: first.length }, (_, at) => first.slice(0, at + 1))
+    .filter((prefix) => !lacksSeparator(prefix) && others.every((other) => other.startsWith(prefix)))
+    .every((folder) => textOf(key).startsWith(folder));
 }
 
 /** The apply looks this far back for the last deployment. */
