@@ -5,6 +5,7 @@ import { asProaError, nullIfFailed, ProaError } from "../../../lib/errors.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
 import { waitMs } from "../../run/random_draws.ts";
+import { simulation } from "../../../lib/simulation.ts";
 import { check } from "../../run/violation.ts";
 import { type FoundKey, valueBytes } from "../../workload/versions.ts";
 import type { Draws } from "../calls/draws.ts";
@@ -25,8 +26,13 @@ export interface Contest {
   readonly holdMs: number;
 }
 
-/** Without faults, a waiter learns within this time that it is its turn. Milliseconds. */
-export const handoverMs = 500;
+/**
+ * Without faults, a waiter learns within this time that it is its turn. If the store cannot order a queue, a crowd may read
+ * all of it at once. Milliseconds.
+ */
+export function handoverMs(): number {
+  return simulation.orderedKeysMax === Infinity ? 500 : 5000;
+}
 
 /** The entries of a queue, oldest first. */
 export function queueIn(store: ReferenceStore, prefix: string): readonly FoundKey[] {
@@ -60,7 +66,7 @@ export function checkHandover({ session, startedAt }: Draws, isTurn: (store: Ref
     .of(space)
     .reference.states.find((store) => store.entry.startedAt >= startedAt && isTurn(store));
   const waitedMs = cluster.timeline.now - (first?.entry.startedAt ?? Infinity);
-  check(waitedMs <= handoverMs, "U6", () => `${session.name} still waited ${waitedMs} ms after its turn had come`);
+  check(waitedMs <= handoverMs(), "U6", () => `${session.name} still waited ${waitedMs} ms after its turn had come`);
 }
 
 /** Acquires, holds and releases once. */
@@ -216,7 +222,7 @@ async function removeKey(draw: Draws, found: { key: string; createRevision: numb
 /** Waits for `condition`, which without faults must hold within the time of a handover. */
 async function awaitSoon({ session }: Draws, condition: () => boolean, failure: string): Promise<void> {
   const { cluster, space } = session;
-  for (const deadline = cluster.timeline.now + handoverMs; !condition(); await session.sleep(10))
+  for (const deadline = cluster.timeline.now + handoverMs(); !condition(); await session.sleep(10))
     check(cluster.timeline.now <= deadline || !cluster.isCalm(space), "U6", () => `${session.name} ${failure}`);
 }
 
@@ -286,7 +292,11 @@ function readQueue({ session }: Draws, name: string): Promise<unknown> {
     }),
     cluster.calls.run(session, {
       ...{ ...call, name: "locks" },
-      send: async () => (await library.locks({ name })).flatMap(({ holders, waiters }) => [...holders, ...waiters]),
+      // If the entries disagree on the limit, one that is listed as a holder can be younger than a waiter.
+      send: async () =>
+        (await library.locks({ name }))
+          .flatMap(({ holders, waiters }) => [...holders, ...waiters])
+          .sort((a, b) => a.token - b.token),
       expect: (store) => entriesIn(store, name),
     }),
   ]);
