@@ -6,6 +6,8 @@ import type { ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
 import { waitMs } from "../../run/random_draws.ts";
 import { simulation } from "../../../lib/simulation.ts";
+import { workBytesMin } from "../plan.ts";
+import type { WholeCluster } from "../world/whole_cluster.ts";
 import { check } from "../../run/violation.ts";
 import { type FoundKey, valueBytes } from "../../workload/versions.ts";
 import type { Draws } from "../calls/draws.ts";
@@ -28,10 +30,10 @@ export interface Contest {
 
 /**
  * Without faults, a waiter learns within this time that it is its turn. If the store cannot order a queue, a crowd may read
- * all of it at once. Milliseconds.
+ * all of it at once. In the smallest memory budget, the requests of a crowd run one by one. Milliseconds.
  */
-export function handoverMs(): number {
-  return simulation.orderedKeysMax === Infinity ? 500 : 5000;
+export function handoverMs({ serviceLimits }: Pick<WholeCluster, "serviceLimits">): number {
+  return simulation.orderedKeysMax === Infinity && serviceLimits.workBytesMax !== workBytesMin ? 500 : 5000;
 }
 
 /** The entries of a queue, oldest first. */
@@ -66,7 +68,11 @@ export function checkHandover({ session, startedAt }: Draws, isTurn: (store: Ref
     .of(space)
     .reference.states.find((store) => store.entry.startedAt >= startedAt && isTurn(store));
   const waitedMs = cluster.timeline.now - (first?.entry.startedAt ?? Infinity);
-  check(waitedMs <= handoverMs(), "U6", () => `${session.name} still waited ${waitedMs} ms after its turn had come`);
+  check(
+    waitedMs <= handoverMs(cluster),
+    "U6",
+    () => `${session.name} still waited ${waitedMs} ms after its turn had come`,
+  );
 }
 
 /** Acquires, holds and releases once. */
@@ -222,7 +228,7 @@ async function removeKey(draw: Draws, found: { key: string; createRevision: numb
 /** Waits for `condition`, which without faults must hold within the time of a handover. */
 async function awaitSoon({ session }: Draws, condition: () => boolean, failure: string): Promise<void> {
   const { cluster, space } = session;
-  for (const deadline = cluster.timeline.now + handoverMs(); !condition(); await session.sleep(10))
+  for (const deadline = cluster.timeline.now + handoverMs(cluster); !condition(); await session.sleep(10))
     check(cluster.timeline.now <= deadline || !cluster.isCalm(space), "U6", () => `${session.name} ${failure}`);
 }
 

@@ -50,7 +50,7 @@ class LongQueue {
     this.order = new LockOrder(sessions.library.reference, lockName);
     this.holders = pick(stage.random, [1, 1, 2, 5]);
     this.length = stage.random.integer(28, 44);
-    this.reactionMs = handoverMs() + 8 * this.length * stage.cluster.plan.delayMs;
+    this.reactionMs = handoverMs(stage.cluster) + 8 * this.length * stage.cluster.plan.delayMs;
   }
 
   /** A new policy may reject the credentials of a contender. */
@@ -251,7 +251,8 @@ class Member implements Contender {
     if (this.kind === "Mutex" || !queue.isCalm) return;
     const mayBeGranted = (): boolean => !this.isLibrary && order.wasWithin(1, this);
     const hasLeft = (): boolean => this.entry === undefined && order.wasWithin(Infinity, this);
-    if (!this.isLibrary) await queue.stage.cluster.until(() => hasLeft() || mayBeGranted(), handoverMs());
+    if (!this.isLibrary)
+      await queue.stage.cluster.until(() => hasLeft() || mayBeGranted(), handoverMs(queue.stage.cluster));
     check(this.entry === undefined || mayBeGranted(), "U6", () => `${name} stays in the queue after: ${message}`);
   }
 }
