@@ -49,8 +49,8 @@ The guides explain how to choose the [retention](../guides/keys.md#retention), t
 
 ## Node settings
 
-Each setting has a flag of \`proa node start\`, an environment variable, and a key in a TOML file. A node does not start if another variable
-with the prefix \`PROA_\` is set, unless proa itself or a Kubernetes Service defines that variable. A flag overrides the variable,
+Each setting has a flag of \`proa node start\`, an environment variable, and a key in a TOML file. A node does not start if an unknown
+\`PROA_\` variable misspells or extends a known name. A flag overrides the variable,
 which overrides the file. Relative paths in a file are relative to its directory. The file, the cluster key and the join token may
 also come from pipes, as in \`--config <(render-config)\`.
 

@@ -1,4 +1,4 @@
-/** The names of proa's environment variables. A node rejects any other name with their prefix, like an unknown flag. */
+/** The names of proa's environment variables. A node rejects an unknown name that looks like one of them. */
 import { ProaError } from "../../src/lib/errors.ts";
 import { unsetCommand } from "../../src/lib/shell_quote.ts";
 import { snakeCase } from "../../src/lib/snake_case.ts";
@@ -9,16 +9,8 @@ import { certKeyVariable, environmentVariableOf, globalOptions } from "../parser
 
 const prefix = "PROA_";
 
-/** The variables that stand for no flag, without the prefix. A test compares this list with the sources. */
-const otherNames = [
-  // Commands read these.
-  "CONFIG CONNECTION DEMO_PORT EDITOR JOIN_TOKEN PASSWORD TOKEN",
-  // proa passes these to its child processes, which may start a node.
-  "AUTHOR EVENT KEY KEY_FILE REVISION VALUE VALUE_FILE LOCK_KEY LOCK_NAME LOCK_PERIOD LOCK_TOKEN",
-  "DETACHED_NODE GUARDED_JOB LOCK_GUARD PARENT PROMPT_PID",
-  // Deployments select an image or a release with these.
-  "IMAGE VERSION",
-].flatMap((names) => names.split(" "));
+/** The variables that commands read and that stand for no flag, without the prefix. */
+const otherNames = ["CONFIG", "CONNECTION", "DEMO_PORT", "EDITOR", "JOIN_TOKEN", "PASSWORD", "TOKEN"];
 
 /** The variable that stands for a setting: `PROA_ELECTION_TIMEOUT`. */
 export function variableOf(name: string): string {
@@ -27,26 +19,31 @@ export function variableOf(name: string): string {
 }
 
 /**
- * The USAGE error for the unknown variables of `env`; null if there are none. A node that ignored a misspelt setting could
- * bind another address, or make a learner a voter. An empty variable counts as unset. The error quotes no value.
+ * The USAGE error for the unknown variables of `env` that look like a setting; null if there are none. A node that ignored
+ * them could bind another address, or make a learner a voter. Scripts have names of their own, such as PROA_BIN, which pass.
+ * An empty variable counts as unset. The error quotes no value.
  */
 export function unknownVariableError(env: Environment): ProaError | null {
-  const known = [
-    ...settingNames.map(variableOf),
-    ...Object.keys(globalOptions).flatMap((name) => environmentVariableOf(name) ?? []),
-    ...otherNames.map((name) => prefix + name),
-  ];
-  const unknown = Object.entries(env).flatMap(([name, value = ""]) =>
-    name.startsWith(prefix) && value !== "" && !known.includes(name) && !isServiceLink(name, value) ? name : [],
-  );
-  const [first] = unknown.sort();
-  if (first === undefined) return null;
   const withoutPrefix = (name: string): string => name.slice(prefix.length);
-  const similar = nearest(withoutPrefix(first), known.map(withoutPrefix));
-  const advice = similar === null ? "see proa help environment" : `a similar one is ${prefix}${similar}`;
-  return new ProaError("USAGE", `Cannot use ${unknown.join(", ")}: proa has no such variable`, {
-    hint: `${advice}; correct the name, or run: ${unknown.map(unsetCommand).join("; ")}`,
+  const flags = Object.keys(globalOptions).flatMap((name) => environmentVariableOf(name) ?? []);
+  const known = [...[...settingNames.map(variableOf), ...flags].map(withoutPrefix), ...otherNames];
+  const found = Object.entries(env).flatMap(([name, value = ""]) => {
+    const isUnknown = name.startsWith(prefix) && !known.includes(withoutPrefix(name)) && !isServiceLink(name, value);
+    const similar = isUnknown && value !== "" ? similarName(withoutPrefix(name), known) : null;
+    return similar === null ? [] : { name, similar };
   });
+  const [first] = found.sort((a, b) => (a.name < b.name ? -1 : 1));
+  if (first === undefined) return null;
+  const names = found.map(({ name }) => name);
+  return new ProaError("USAGE", `Cannot use ${names.join(", ")}: proa has no such variable`, {
+    hint: `a similar one is ${prefix}${first.similar}; correct the name, or run: ${names.map(unsetCommand).join("; ")}`,
+  });
+}
+
+/** The name in `known` that `name` misspells or extends, as DATA_DIR extends DATA. Short names differ by few edits anyway. */
+function similarName(name: string, known: readonly string[]): string | null {
+  const editsMax = name.length >= 9 ? 2 : Number(name.length >= 5);
+  return nearest(name, known, editsMax) ?? known.find((each) => name.startsWith(`${each}_`)) ?? null;
 }
 
 /**

@@ -31,12 +31,12 @@ test("a start or a restore with an unknown name fails before it creates the data
   }));
 
 test("the error names every unknown variable, and quotes no value", () => {
-  const { message, hint } = unknownVariableError({ PROA_PORT: "5001", PROA_PASSWD: "secret", PROA_DATA: "n" });
-  expect(message).toBe("Cannot use PROA_PASSWD, PROA_PORT: proa has no such variable");
+  const { message, hint } = unknownVariableError({ PROA_PASSWRD: "secret", PROA_DATA_DIR: "n", PROA_ID: "1" });
+  expect(message).toBe("Cannot use PROA_DATA_DIR, PROA_PASSWRD: proa has no such variable");
   expect(hint).not.toContain("secret");
 });
 
-test("a node accepts empty variables, those of other programs, and the service links of Kubernetes", () => {
+test("a node accepts empty variables, those of other programs and scripts, and the service links of Kubernetes", () => {
   const links = ["PROA", "PROA_ETCD", "PROA_0"].flatMap((service) =>
     Object.entries({
       ...{ SERVICE_HOST: "10.0.0.1", SERVICE_PORT: "5001", SERVICE_PORT_PEER_UDP: "4001", PORT: "tcp://10.0.0.1:5001" },
@@ -45,7 +45,11 @@ test("a node accepts empty variables, those of other programs, and the service l
     }).map(([name, value]) => [`${service}_${name}`, value]),
   );
   const others = { PROA_OBSERVERS: "", PROA_UNSET: undefined, PROACTIVE: "1", MY_PROA_URL: "x" };
-  expect(unknownVariableError({ ...Object.fromEntries(links), ...others })).toBeNull();
+  const own = ["BIN", "LIB", "PID", "HOME", "DIR", "URL", "PORT", "VERSION", "RELEASE", "E2E_SERVERS"].map((name) => [
+    `PROA_${name}`,
+    "1",
+  ]);
+  expect(unknownVariableError({ ...Object.fromEntries([...links, ...own]), ...others })).toBeNull();
 });
 
 test("a node accepts every variable that the sources, the deployments and the examples name", () => {
