@@ -1,5 +1,5 @@
 /** Programs in network, mount and process namespaces of their own: whatever they do to the network is gone with them. */
-import { runnerEnvironment, spawnSync } from "../helpers/child_process.ts";
+import { spawnSync } from "../helpers/child_process.ts";
 import process from "node:process";
 import { runFile } from "../helpers/runtime.ts";
 
@@ -38,6 +38,6 @@ export function enterNamespaces(file: string): void {
   if (reason !== null) throw new Error(`Cannot break a network: ${reason}`);
   const [program, ...before] = inNamespaces;
   const command = [...before, ...runFile, file, ...process.argv.slice(2)];
-  const { status } = spawnSync(program, command, { stdio: "inherit", env: { ...runnerEnvironment, [marker]: "1" } });
+  const { status } = spawnSync(program, command, { stdio: "inherit", env: { [marker]: "1" } });
   process.exit(status ?? 1);
 }

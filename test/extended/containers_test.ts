@@ -7,7 +7,6 @@ import { executableNotices } from "../../scripts/licenses/products.ts";
 import { obstacle } from "../e2e/namespaces.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
-import { runnerEnvironment } from "../helpers/child_process.ts";
 import { runFile } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -18,7 +17,7 @@ const child = fileURLToPath(new URL("../e2e/translated_child.ts", import.meta.ur
 const imageScript = fileURLToPath(new URL("../../deploy/container/image.sh", import.meta.url));
 
 async function expectCluster(args: readonly string[]): Promise<void> {
-  const { status, stdout, stderr } = await run(program, [...before, child, ...args], { env: runnerEnvironment });
+  const { status, stdout, stderr } = await run(program, [...before, child, ...args]);
   expect([stdout, status === 0 ? "" : stderr]).toEqual(["ok: a cluster\nok: another leader\n", ""]);
 }
 

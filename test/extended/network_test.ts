@@ -2,7 +2,6 @@
 import { fileURLToPath } from "node:url";
 import { expect, test } from "bun:test";
 import { run } from "../helpers/run.ts";
-import { runnerEnvironment } from "../helpers/child_process.ts";
 import { runFile } from "../helpers/runtime.ts";
 import { obstacle } from "../e2e/namespaces.ts";
 import { journeyOf } from "../e2e/network_scenarios.ts";
@@ -21,9 +20,7 @@ for (const [kind, other, names] of [
     test.skipIf(reason !== null)(
       `${nodes} nodes over ${kind}, with no ${other}: ${scenarios.map((scenario) => scenario.name).join("; ")}${suffix}`,
       async () => {
-        const { status, stdout, stderr } = await run(program, [...before, child, kind, name], {
-          env: runnerEnvironment,
-        });
+        const { status, stdout, stderr } = await run(program, [...before, child, kind, name]);
         const went = stdout.trim().split("\n");
         expect([went, status === 0 ? "" : stderr]).toEqual([scenarios.map((scenario) => `ok: ${scenario.name}`), ""]);
       },

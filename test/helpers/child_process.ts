@@ -7,13 +7,8 @@ import { crashVariable } from "../../src/net/http/failure_boundary.ts";
 
 export type { ChildProcess, ChildProcessByStdio, SpawnOptions } from "node:child_process";
 
-/** The locations of programs and caches. */
-const inherited = /^(PATH|TMPDIR|DENO_DIR|XDG_CACHE_HOME)$/;
-
-/** The settings of the test runner, for a child that is a test program itself. A node rejects these variables. */
-export const runnerEnvironment = Object.fromEntries(
-  Object.entries(process.env).filter(([name]) => name.startsWith("PROA_E2E_")),
-);
+/** The locations of programs and caches, and the settings of the test runner. */
+const inherited = /^(PATH|TMPDIR|DENO_DIR|XDG_CACHE_HOME|PROA_E2E_\w+)$/;
 
 /**
  * Most processes that tests start are short-lived, so code must run more often than usual before the JIT optimizes it.
