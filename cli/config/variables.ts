@@ -2,7 +2,7 @@
 import { ProaError } from "../../src/lib/errors.ts";
 import { unsetCommand } from "../../src/lib/shell_quote.ts";
 import { snakeCase } from "../../src/lib/snake_case.ts";
-import { nearest } from "../../src/lib/suggestion.ts";
+import { nearest, typoEditsMax } from "../../src/lib/suggestion.ts";
 import { settingNames } from "../../src/server/node_settings.ts";
 import type { Environment } from "../context.ts";
 import { certKeyVariable, environmentVariableOf, globalOptions } from "../parser/global_options.ts";
@@ -40,10 +40,9 @@ export function unknownVariableError(env: Environment): ProaError | null {
   });
 }
 
-/** The name in `known` that `name` misspells or extends, as DATA_DIR extends DATA. Short names differ by few edits anyway. */
+/** The name in `known` that `name` misspells or extends, as DATA_DIR extends DATA. */
 function similarName(name: string, known: readonly string[]): string | null {
-  const editsMax = name.length >= 9 ? 2 : Number(name.length >= 5);
-  return nearest(name, known, editsMax) ?? known.find((each) => name.startsWith(`${each}_`)) ?? null;
+  return nearest(name, known, typoEditsMax(name)) ?? known.find((each) => name.startsWith(`${each}_`)) ?? null;
 }
 
 /**

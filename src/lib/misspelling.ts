@@ -2,7 +2,7 @@
  * Tells a misspelled option from a field of the program's own. Runtimes that strip types would otherwise run without a
  * TTL, without TLS or without an invariant.
  */
-import { nearest } from "./suggestion.ts";
+import { nearest, typoEditsMax } from "./suggestion.ts";
 
 const abbreviations: Readonly<Record<string, string>> = {
   ifrev: "ifrevision",
@@ -29,6 +29,6 @@ function resembles(word: string, option: string): boolean {
   if (abbreviations[word] === target || (word.startsWith(stem) && suffix.test(word.slice(stem.length)))) return true;
   const sorted = (text: string): string => text.split("").sort().join("");
   const isSwap = target.length > 2 && sorted(word) === sorted(target); // it counts as two edits
-  const editsMax = isSwap || target.length >= 9 ? 2 : Number(target.length >= 5);
+  const editsMax = isSwap ? 2 : typoEditsMax(target);
   return nearest(word, [target], editsMax) !== null;
 }

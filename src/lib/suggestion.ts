@@ -10,6 +10,11 @@ export function nearest(word: string, words: readonly string[], editsMax = 2): s
   return best?.word ?? null;
 }
 
+/** The most edits that still count as a typo of `word`. Short words differ from each other by few edits anyway. */
+export function typoEditsMax(word: string): number {
+  return word.length >= 9 ? 2 : Number(word.length >= 5);
+}
+
 /**
  * The `words` that a typist most likely meant, in alphabetical order: those with the fewest edits, if at most 3 edits
  * change less than 60% of the longer word. A swap of two adjacent letters counts as one edit.
