@@ -77,6 +77,7 @@ export type { RaftOptions } from "./options.ts";
 export type { RaftState } from "./state.ts";
 export { checkState, checkStep, summarizeState, type StateSummary } from "./invariants.ts";
 export { awaitedVoters, partnerOf, unknownFloor } from "./commit_floor.ts";
+export { epochOf, nextEpoch } from "./epoch.ts";
 export { isUpToDate } from "./log_order.ts";
 export { majority } from "./quorum.ts";
 export { expectsHealthyLeader, isRepairable, isSnapshotWanted } from "./repair.ts";

@@ -41,6 +41,10 @@ export const featureLevels = {
   bundles: 8,
   /** The messages of revisions, the mark of a deployment, and the query for the last write of a key. */
   annotations: 9,
+  /** The records of a space's founding and removal, and the seal in its own log. */
+  seals: 10,
+  /** Terms that begin an epoch, and so make the store skip revisions and lease ids. */
+  epochs: 10,
 } as const;
 
 /** The level of this build. */
@@ -66,6 +70,7 @@ const descriptions = [
   "values on disk, for data larger than memory",
   "stored responses that fit the memory of every member, revoked certificates, spares, the repair of single values, and authors in the history",
   "messages in the history, and the detection of hotfixes by kv apply",
+  "the safe removal of spaces, and fencing tokens that keep rising after a removal or an accepted loss",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */
