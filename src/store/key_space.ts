@@ -40,7 +40,7 @@ import { inSteps, runWithinBudget, type WorkBudget, type SlicedWork } from "./wo
 const leasedKeyWeight = 7;
 
 export class KeySpace {
-  /** Increases by one with each command that changes a key. */
+  /** Increases by one with each command that changes a key, and skips to each new epoch. */
   revision = 1;
   /** The total size of the live keys and their current values. */
   dataBytes = 0;
@@ -91,6 +91,19 @@ export class KeySpace {
   onNewLeader(): void {
     this.times.record(this.revision + 1, null);
     this.versions.setAuthor(noAuthor);
+  }
+
+  /** Skips the revisions and lease ids up to `epoch`, which a predecessor of this group may have issued. */
+  enterEpoch(epoch: number): void {
+    this.skipTo(epoch);
+    this.leases.skipTo(epoch);
+  }
+
+  /** Raises the revision without a change, unless it is higher already. */
+  skipTo(revision: number): void {
+    if (revision <= this.revision) return;
+    this.times.beforeSkip(this.revision + 1);
+    this.revision = revision;
   }
 
   /** How many keys exist. */

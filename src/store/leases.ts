@@ -88,6 +88,11 @@ export class Leases implements LeaseIndex {
     return this.byId.values();
   }
 
+  /** Makes the store choose ids above `count`. */
+  skipTo(count: number): void {
+    if (count > this.sequence) this.sequence = count;
+  }
+
   /** Grants a lease. With id 0 the store chooses the id. */
   grant(request: {
     readonly id: number;

@@ -1,6 +1,6 @@
 /**
- * The revisions that a restore skipped, because the old cluster may have used them. They need no record: every other
- * revision has a change in the history.
+ * The revisions that an epoch or a restore skipped, because a predecessor may have used them. They need no record: every
+ * other revision has a change in the history.
  */
 import type { ReadableKeys } from "./readable_keys.ts";
 

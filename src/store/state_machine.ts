@@ -81,7 +81,7 @@ export interface KeyValueStore {
   readonly files: StoreFiles | null;
   /** The last applied index. It changes atomically with the state (rule P14). */
   readonly appliedIndex: Index;
-  /** 1 when empty; increases by one with each command that changes a key. */
+  /** 1 when empty; increases by one with each command that changes a key, and skips to each new epoch. */
   readonly revision: number;
   /** The oldest revision that can be read. */
   readonly compactedRevision: number;

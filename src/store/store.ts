@@ -10,7 +10,7 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { release } from "../lib/release.ts";
 import type { Steps } from "../lib/steps.ts";
-import type { Entry, Index } from "../raft/mod.ts";
+import { type Entry, epochOf, type Index } from "../raft/mod.ts";
 import {
   type CommandCursor,
   areSingleKeyCommands,
@@ -102,7 +102,7 @@ export class Store implements KeyValueStore {
     return this.inFlight?.before.summary ?? this.released;
   }
 
-  /** 1 for the empty store; increases by one with each command that changes a key. */
+  /** 1 for the empty store; increases by one with each command that changes a key, and skips to each new epoch. */
   get revision(): number {
     return (this.summary ?? this.state.keys).revision;
   }
@@ -193,6 +193,7 @@ export class Store implements KeyValueStore {
   applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean {
     assert(entry.index === this.lastApplied + 1, "entry applied out of order");
     assert(this.released === null, "entry applied to a released state");
+    this.state.keys.enterEpoch(epochOf(entry.term));
     switch (entry.kind) {
       case "commands": {
         const { large } = this;
@@ -366,9 +367,7 @@ export class Store implements KeyValueStore {
 
   /** Skips revisions. Only for a store that is being restored and has no log yet. */
   bumpRevision(by: number): void {
-    const { keys } = this.state;
-    if (by > 0) keys.times.beforeSkip(keys.revision + 1);
-    keys.revision += by;
+    this.state.keys.skipTo(this.revision + by);
   }
 
   /** Only for a store that is being restored and has no log yet. */

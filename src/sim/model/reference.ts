@@ -140,11 +140,12 @@ export class Reference {
   }
 
   /** Applies the next entry. Called when the first node has applied it. */
-  apply({ index, kind, payload }: Entry, now: Millis): void {
+  apply({ index, term, kind, payload }: Entry, now: Millis): void {
     assert(index === this.appliedIndex + 1, "the reference sees every entry once, in order");
     this.entry = { index, startedAt: this.nextStartedAt ?? now, endedAt: now };
     this.nextStartedAt = null;
     this.executed[index] = [];
+    if (term >= 1e15) this.enterEpoch(Math.floor(term / 1000) * 1000);
     if (kind === "noop") {
       this.author = noAuthor;
       this.hasNamedAuthor = false;
@@ -155,6 +156,13 @@ export class Reference {
           this.applyCommand(cursor, null);
     }
     this.positions.push(this.position);
+  }
+
+  private enterEpoch(epoch: number): void {
+    this.step((store) => {
+      store.revision = Math.max(store.revision, epoch);
+      store.leaseSequence = Math.max(store.leaseSequence, epoch);
+    });
   }
 
   /** With `permissions`, the command was sent by a user who has only those. */
