@@ -107,6 +107,16 @@ export const marker = codec<boolean>(
   (reader) => reader.remaining > 0 && (reader.u8() === 1 || corrupt("unexpected trailing bytes")),
 );
 
+/** A last field that was added later, and is not stored if it is undefined. `format` must store at least one byte. */
+export function trailing<T>(format: Codec<T>): Codec<T | undefined> {
+  return codec<T | undefined>(
+    (writer, value) => {
+      if (value !== undefined) format.write(writer, value);
+    },
+    (reader) => (reader.remaining > 0 ? format.read(reader) : undefined),
+  );
+}
+
 /** A value that is not stored. */
 export function constant<const T>(value: T): Codec<T> {
   return codec<T>(

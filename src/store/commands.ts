@@ -253,7 +253,7 @@ function raiseLevel(state: StoreState, level: number): void {
 
 function changeSpaces(state: StoreState, body: Uint8Array, result: MutableResult): void {
   const change = decodeSpaceChange(body);
-  const after = state.spaces.after(change);
+  const after = state.spaces.after(change, { level: state.level, revision: state.keys.revision });
   if (after instanceof Spaces) {
     if (change.kind === "create") result.body = encode(createdSpace, { id: state.spaces.nextId });
     state.spaces = after;

@@ -20,7 +20,7 @@ import { recordChanges } from "./records_codec.ts";
 import { settingsBody } from "./response_codec.ts";
 import { rulesChanges } from "./rules_codec.ts";
 import { validateSettings } from "./settings_codec.ts";
-import { spaceChange } from "./space_codec.ts";
+import { levelOfSpaceChange, spaceChange } from "./space_codec.ts";
 import { loggedSecond } from "./time_codec.ts";
 
 export interface CommandDefinition<T = unknown> {
@@ -134,6 +134,7 @@ export const commandTable = {
     action: "change spaces",
     body: spaceChange,
     isDefaultSpaceOnly: true,
+    validate: (change, limits) => validateLevel("change spaces", levelOfSpaceChange(change), limits),
   }),
   within: { number: 20, level: featureLevels.spaces, sender: "proposer" },
   /** Changes cluster records, atomically. */

@@ -87,9 +87,9 @@ describe("the space directory", () => {
     const store = new Store();
     change(store, create("a", { quotaBytes: 5 }));
     change(store, { kind: "change", id: 1, voters: [2] });
-    expect(store.spaces.list).toEqual([{ id: 1, name: "a", founders: [1, 2, 3], voters: [2], quotaBytes: 5 }]);
+    expect(store.spaces.list).toMatchObject([{ id: 1, name: "a", founders: [1, 2, 3], voters: [2], quotaBytes: 5 }]);
     change(store, { kind: "change", id: 1, voters: null, quotaBytes: 0 });
-    expect(store.spaces.list).toEqual([{ id: 1, name: "a", ...founding }]);
+    expect(store.spaces.list).toMatchObject([{ id: 1, name: "a", ...founding }]);
   });
 });
 
@@ -133,4 +133,49 @@ test("creating a space does not change the keys or the revision", () => {
   const store = new Store();
   apply(store, (writer) => writePut(writer, { key: keyBytes("k"), value: keyBytes("v"), ifRevision: null }));
   expect([change(store, create("a")).revision, store.keyCount]).toEqual([2, 1]);
+});
+
+describe("the directory at the level of seals", () => {
+  const wallTimeMs = 1_800_000_000_000;
+  const createNow = (name: string, more: Partial<Space> = {}): SpaceChange =>
+    Object.assign(create(name, more), { wallTimeMs });
+  function upgraded(): Store {
+    const store = new Store();
+    apply(store, (writer) => writeLevel(writer, featureLevels.seals));
+    return store;
+  }
+
+  test("begins an epoch only for a space that may have a predecessor", () => {
+    const store = upgraded();
+    change(store, createNow("a"));
+    expect(store.spaces.named("a")).toMatchObject({ firstTerm: 0, holders: null });
+    change(store, { kind: "remove", id: 1, end: { highest: 7, unconfirmed: [] } });
+    change(store, createNow("a"));
+    expect(store.spaces.named("a")?.firstTerm).toBe(1000 * wallTimeMs);
+
+    const highest = 2000 * wallTimeMs; // the clock is behind
+    change(store, { kind: "remove", id: 2, end: { highest, unconfirmed: [] } });
+    change(store, createNow("a"));
+    expect(store.spaces.named("a")?.firstTerm).toBeGreaterThan(highest);
+  });
+
+  test("reserves a name until the last node is released, also in an image, but not in a new cluster", () => {
+    const store = upgraded();
+    change(store, createNow("a"));
+    change(store, createNow("b", { founders: [1], voters: [1] }));
+    change(store, { kind: "change", id: 2, voters: [3] });
+    change(store, { kind: "founded", id: 2, holders: [1] });
+    change(store, { kind: "remove", id: 1, end: { highest: 0, unconfirmed: [2, 3] } });
+    change(store, { kind: "release", id: 1, nodes: [2] });
+    expect(change(store, createNow("a")).status).toBe("spaceRefused");
+
+    const { spaces } = reopened(store);
+    expect(spaces.reservations).toEqual([{ id: 1, name: "a", nodes: [3] }]);
+    expect(spaces.list).toEqual(store.spaces.list);
+    expect(spaces.named("b")).toMatchObject({ holders: [1], everVoters: [1, 3] });
+    expect(spaces.forNewCluster([1], () => true).reservations).toEqual([]);
+
+    change(store, { kind: "release", id: 1, nodes: [3] });
+    expect(change(store, createNow("a")).status).toBe("ok");
+  });
 });

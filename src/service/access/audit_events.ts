@@ -20,7 +20,7 @@ export function usersEvent(changes: readonly RulesChange[]): AuditEvent {
 }
 
 export function spacesEvent(space: string, change: SpaceChange): AuditEvent {
-  const { voters, quotaBytes } = change.kind === "remove" ? {} : change;
+  const { voters, quotaBytes } = change.kind === "create" || change.kind === "change" ? change : {};
   return {
     event: "spaces",
     change: change.kind,

@@ -8,6 +8,7 @@ import {
   type CommandResult,
   createdSpace,
   defaultSpace,
+  featureLevels,
   readResult,
   type Space,
   type SpaceChange,
@@ -36,12 +37,14 @@ export async function createSpace(call: Call, name: string, options: SpaceOption
   if (!isSpaceName(name)) throw reject(spaceNameError(name));
   const all = await votersOfDefault(call);
   const voters = checkedVoters(call, options.voters ?? null, reject);
+  const { node, platform } = call.context;
   const result = await change(call, name, {
     kind: "create",
     name,
     founders: voters ?? all,
     voters,
     quotaBytes: options.quotaBytes ?? 0,
+    ...(node.view(groupZero).level >= featureLevels.seals && { wallTimeMs: Math.floor(platform.wallTime()) }),
   });
   return decodeStart(createdSpace, result.body ?? new Uint8Array(4)).id;
 }
@@ -147,6 +150,10 @@ function spaceChangeError({ body }: CommandResult, name: string, action: SpaceCh
   switch (violation.reason) {
     case "exists":
       return new ProaError("ALREADY_EXISTS", `Cannot create the space ${name}: it already exists`, {
+        hint: proa`space show ${name}`,
+      });
+    case "reserved":
+      return new ProaError("ALREADY_EXISTS", `Cannot create the space ${name}: its name is still reserved`, {
         hint: proa`space show ${name}`,
       });
     case "noSpace":

@@ -45,7 +45,16 @@ export const spaceHandlers = routeHandlers({
 });
 
 /** The space `default`, which every cluster starts with. */
-const initialSpace: Space = { id: groupZero, name: defaultSpace, founders: [], voters: null, quotaBytes: 0 };
+const initialSpace: Space = {
+  id: groupZero,
+  name: defaultSpace,
+  founders: [],
+  voters: null,
+  quotaBytes: 0,
+  firstTerm: 0,
+  holders: [],
+  everVoters: null,
+};
 
 /** This node's view of a space. For a space that it does not host, only the directory entry is known. */
 function spaceJson(
