@@ -38,8 +38,8 @@ export const forgettingMutants: readonly Mutant[] = [
   }),
   lostEnd("no floor for the other spaces", {
     file: forgetting,
-    find: "partner === id && lossOf(log) === null ? []",
-    replace: "lossOf(log) === null ? []",
+    find: "const notes = logs.map(",
+    replace: "const notes = logs.filter((log) => lossOf(log) !== null).map(",
   }),
   lostEnd("evidence is replaced before the other floors are stored", {
     file: forgetting,

@@ -14,3 +14,13 @@ export function nodesText(ids: readonly number[]): string {
 export function nodesWith(ids: readonly number[], singularVerb: string, pluralVerb: string): string {
   return `${nodesText(ids)} ${ids.length === 1 ? singularVerb : pluralVerb}`;
 }
+
+/** A cluster may have thousands of spaces. */
+const namedSpacesMax = 8;
+
+/** `space a`, `spaces a and b`. A long list ends with `and 3 more`. */
+export function spacesText(names: readonly string[]): string {
+  const more = names.length - namedSpacesMax;
+  const items = more > 0 ? [...names.slice(0, namedSpacesMax), `${more} more`] : names;
+  return `${names.length === 1 ? "space" : "spaces"} ${listText(items)}`;
+}

@@ -67,12 +67,7 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
   });
 }
 
-/** How many other members this host has recorded for the node in `data`. */
-export function recordedPeersOf(membersDirectory: NodeEnvironment["membersDirectory"], data: string): number {
-  return recordedPeerAddresses(membersDirectory, data).length;
-}
-
-/** Where those members serve requests. */
+/** Where the other members serve requests, as this host has recorded for the node in `data`. */
 export function recordedPeerAddresses(
   membersDirectory: NodeEnvironment["membersDirectory"],
   data: string,

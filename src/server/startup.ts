@@ -55,7 +55,7 @@ import {
   type Server,
 } from "../raft/mod.ts";
 import { isManaged, managedMember } from "./managed/pki_directory.ts";
-import { checkEmptyDirectory, memberRecorder, recordedPeersOf } from "./founding.ts";
+import { checkEmptyDirectory, memberRecorder } from "./founding.ts";
 import { enforceRecordedSecurity, keepsServicePort, recordSecurity } from "./recorded_security.ts";
 import { joiningPath, keepJoinedServers, selfOf, serversOf } from "./addresses.ts";
 import { progressLog } from "../lib/progress_log.ts";
@@ -198,7 +198,6 @@ async function start<T>(
     allowsOtherFiles: etcdMember !== undefined,
     pageBytes: application.pageBytes,
     rules: application.rules,
-    recordedPeers: recordedPeersOf(environment.membersDirectory, data),
     progress: progressLog({ logger, now: () => performance.now() }, "verifying log", "entries"),
   });
   running.defer(() => held.close());

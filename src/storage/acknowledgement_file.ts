@@ -11,8 +11,8 @@ import {
   fstatSync,
   ftruncateSync,
   openSync,
+  readFileSync,
   readSync,
-  statSync,
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ import { syncDirectory } from "../lib/atomic_file.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { orNull } from "../lib/system_errors.ts";
 import type { EntryId, GroupId, Index } from "../raft/mod.ts";
-import type { Acknowledgement, AcknowledgementStore } from "./acknowledgements.ts";
+import type { Acknowledgement, AcknowledgementStore, StoredNotes } from "./acknowledgements.ts";
 import { readCommitFile, truncateCommitFile } from "./commit_note.ts";
 import type { DataFileName } from "./data_files.ts";
 import { wrapFileErrors } from "./files.ts";
@@ -34,28 +34,32 @@ const checksumAt = 8 * fieldCount;
 
 /** Reads a group's note from the file in `directory`; null if there is no valid note of this owner. */
 export function readAcknowledgement(directory: string, owner: string | null, group: GroupId): Acknowledgement | null {
-  return readSlot(directory, owner, group).decode();
-}
-
-/** Whether a group's valid note was written to another file, of which this one is a copy. */
-export function isCopiedAcknowledgement(directory: string, owner: string | null, group: GroupId): boolean {
-  return readSlot(directory, owner, group).fileId !== fileIdOf(join(directory, acknowledgementFile));
-}
-
-/** A slot that cannot be read is empty. */
-function readSlot(directory: string, owner: string | null, group: GroupId): Slot {
-  const slot = new Slot(owner);
   const file = orNull(() => openSync(join(directory, acknowledgementFile), "r"));
-  if (file === null) return slot;
-  orNull(() => readSync(file, slot.bytes, 0, slotBytes, group * slotBytes));
+  if (file === null) return null;
+  const slot = new Slot(owner);
+  orNull(() => readSync(file, slot.bytes, 0, slotBytes, group * slotBytes)); // a slot that cannot be read is empty
   closeSync(file);
-  return slot;
+  return slot.decode();
 }
 
-/** A file system reuses the number of a deleted inode at once, so the time of creation counts too. */
-function fileIdOf(path: string): number {
-  const { ino, birthtimeMs } = statSync(path);
-  return crc32(new TextEncoder().encode(`${ino} ${Math.floor(birthtimeMs)}`));
+/** The notes of `owner` in `directory`. */
+export function notesIn(directory: string, owner: string | null): StoredNotes {
+  return {
+    groups: () => notedGroups(directory, owner),
+    read: (group) => readAcknowledgement(directory, owner, group),
+    readCommitted: (group) => readCommitFile(directory, owner, group),
+  };
+}
+
+function notedGroups(directory: string, owner: string | null): readonly GroupId[] {
+  const bytes = orNull(() => readFileSync(join(directory, acknowledgementFile))) ?? new Uint8Array();
+  const slot = new Slot(owner);
+  const groups: GroupId[] = [];
+  for (let start = 0; start + slotBytes <= bytes.length; start += slotBytes) {
+    slot.bytes.set(bytes.subarray(start, start + slotBytes));
+    if (slot.decode() !== null) groups.push(start / slotBytes);
+  }
+  return groups;
 }
 
 /** The last entry that the directory shows to be committed, even if its log lacks that entry; 0 if there is none. */
@@ -89,9 +93,12 @@ export class AcknowledgementFile implements AcknowledgementStore {
         closeSync(openSync(path, constants.O_WRONLY | constants.O_CREAT, 0o600));
         syncDirectory(directory);
       }
-      this.slot.fileId = fileIdOf(path);
       return openSync(path, "r+");
     });
+  }
+
+  groups(): readonly GroupId[] {
+    return notedGroups(this.directory, this.owner);
   }
 
   read(group: GroupId): Acknowledgement | null {
@@ -159,16 +166,7 @@ class Slot {
     this.seed = crc32(new TextEncoder().encode(`${owner}`));
   }
 
-  /** Identifies the file to which the slot was written. */
-  get fileId(): number {
-    return this.view.getFloat64(80);
-  }
-
-  set fileId(id: number) {
-    this.view.setFloat64(80, id);
-  }
-
-  encode({ hardState, last, partner, termMin, floor }: Acknowledgement): void {
+  encode({ hardState, last, partner, termMin, floor, mayLackLog }: Acknowledgement): void {
     const { view } = this;
     view.setFloat64(0, hardState.term);
     view.setFloat64(8, hardState.vote ?? 0);
@@ -180,6 +178,7 @@ class Slot {
     view.setFloat64(56, floor?.index ?? 0);
     view.setFloat64(64, floor?.term ?? 0);
     view.setFloat64(72, floor?.lostIndex ?? 0);
+    view.setFloat64(80, mayLackLog === true ? 1 : 0);
     view.setUint32(checksumAt, crc32(this.fields, this.seed));
   }
 
@@ -194,6 +193,8 @@ class Slot {
       partner,
       termMin: view.getFloat64(40),
       floor: view.getFloat64(48) === 0 ? null : floor,
+      // Format (0.7.0): the field holds an arbitrary number, and the note of a dropped group is like any other.
+      ...(view.getFloat64(80) !== 0 && { mayLackLog: true }),
     };
   }
 }

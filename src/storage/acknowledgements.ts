@@ -19,14 +19,21 @@ export interface Acknowledgement {
   readonly floor: CommitFloor | null;
   /** The first term in which the node cannot have forgotten a vote; 0 if it has forgotten nothing. */
   readonly termMin: Term;
+  /** Set if the node has discarded the log on purpose, so that its absence shows no loss. */
+  readonly mayLackLog?: true;
 }
 
-/** Where the notes are kept. A failed write or sync stops the node, as in the log (rule P7). */
-export interface AcknowledgementStore {
+export interface StoredNotes {
+  /** The groups that have a valid note. */
+  groups(): readonly GroupId[];
   /** Null if the group has no valid note. */
   read(group: GroupId): Acknowledgement | null;
   /** The group's commit note. Format (0.6.0): a directory has no acknowledgement notes, so this is its only evidence. */
   readCommitted(group: GroupId): EntryId | null;
+}
+
+/** Where the notes are kept. A failed write or sync stops the node, as in the log (rule P7). */
+export interface AcknowledgementStore extends StoredNotes {
   /** Survives the end of the process at once, and a power failure after a sync. */
   write(group: GroupId, note: Acknowledgement): void;
   /** Removes all notes of `first` and of the later groups, including the commit notes. */

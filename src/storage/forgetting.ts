@@ -3,7 +3,7 @@
  * a repair and the simulator share these rules. Does no I/O.
  */
 import type { CommitFloor, EntryId, GroupId, HardState, NodeId } from "../raft/mod.ts";
-import type { Acknowledgement, AcknowledgementStore } from "./acknowledgements.ts";
+import type { Acknowledgement, AcknowledgementStore, StoredNotes } from "./acknowledgements.ts";
 
 /** What a log says of itself. */
 export interface LogEnd {
@@ -27,7 +27,7 @@ export interface NoteAfterLoss extends Acknowledgement {
 
 /** Adds the notes of a group to its log. */
 export function withNotes(
-  notes: Pick<AcknowledgementStore, "read" | "readCommitted">,
+  notes: Pick<StoredNotes, "read" | "readCommitted">,
   group: GroupId,
   { hardState, compacted, last, termRuns }: LogEnd,
 ): NotedGroup {
@@ -40,6 +40,24 @@ export function withNotes(
     note: notes.read(group),
     committed: notes.readCommitted(group),
   };
+}
+
+const noEntry: EntryId = { index: 0, term: 0 };
+const emptyLog: LogEnd = { hardState: { term: 0, vote: null }, compacted: noEntry, last: noEntry, termRuns: [] };
+
+/** The groups that the node has noted and has not discarded, but that are not among the `stored` groups, as empty logs. */
+export function missingLogs(notes: StoredNotes, stored: Iterable<GroupId>): readonly NotedGroup[] {
+  const present = new Set(stored);
+  const missing = notes.groups().filter((group) => !present.has(group));
+  return missing.map((group) => withNotes(notes, group, emptyLog)).filter(({ note }) => note?.mayLackLog !== true);
+}
+
+/** Call it, and sync the notes, before the logs of `groups` are discarded. A group that returns still gets a floor. */
+export function noteDiscarded(notes: AcknowledgementStore, groups: readonly GroupId[]): void {
+  for (const group of groups) {
+    const note = notes.read(group);
+    if (note !== null) notes.write(group, { ...note, mayLackLog: true });
+  }
 }
 
 /** The evidence that the log has lost something that no floor covers yet, as a clause; null if there is none. */
@@ -63,18 +81,21 @@ function hasEntry({ compacted, last, termRuns }: LogEnd, { index, term }: EntryI
 
 /**
  * The notes that a start must store, by group. All groups share one write-ahead log, and a note may be too old to show a
- * loss, so evidence in one group gives a floor to the others too. The exception is a group whose only voter is this node:
- * no leader could refill it, so it waits only if it has evidence of its own.
+ * loss, so evidence in one group gives a floor to every group. That includes a group whose only voter is this node, although
+ * only an operator can end its wait.
  */
 export function notesAfterLosses(
   logs: readonly NotedGroup[],
-  { id, partnerInLog }: { readonly id: NodeId; readonly partnerInLog: (group: GroupId) => NodeId | null },
+  {
+    partnerInLog,
+    hasOtherEvidence = false,
+  }: { readonly partnerInLog: (group: GroupId) => NodeId | null; readonly hasOtherEvidence?: boolean },
 ): ReadonlyMap<GroupId, NoteAfterLoss> {
-  if (logs.every((log) => lossOf(log) === null)) return new Map();
-  const notes = logs.flatMap((log) => {
+  if (!hasOtherEvidence && logs.every((log) => lossOf(log) === null)) return new Map();
+  const notes = logs.map((log) => {
     // Format (0.6.0): a directory has no notes, so the voters in the log determine the partner.
     const partner = log.note === null ? partnerInLog(log.group) : log.note.partner;
-    return partner === id && lossOf(log) === null ? [] : [[log.group, noteAfterLoss(log, partner)] as const];
+    return [log.group, noteAfterLoss(log, partner)] as const;
   });
   return new Map(notes);
 }

@@ -1,7 +1,8 @@
 /** Reads what is still intact in the `raft.db` that a repair replaces. Any part of the file, or all of it, may be lost. */
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import type { GroupId } from "../raft/mod.ts";
+import { assert } from "../lib/assert.ts";
+import type { GroupId, Index, NodeId } from "../raft/mod.ts";
 import type { SqliteParameter } from "../runtime/runtime.ts";
 import { encodeNote } from "./commit_note.ts";
 import type { DirectoryLocation } from "./directory_lock.ts";
@@ -9,6 +10,7 @@ import { databaseFile, sizeOf, wrapFileErrors } from "./files.ts";
 import type { NotedGroup } from "./forgetting.ts";
 import { encodeIdentity, type Identity } from "./identity.ts";
 import { StoredLog } from "./inspection.ts";
+import { checkLosses, isRolledBack, type LossVerdict } from "./loss_check.ts";
 import { OfflineSegments } from "./offline_segments.ts";
 import { encodeEntry, type GroupRow } from "./rows.ts";
 import { finishClose } from "./sqlite_abandon.ts";
@@ -19,12 +21,16 @@ import { checkGroupFiles, type ContentRules, type Obstacle } from "./start_check
 
 /** A replica with which the node can start. */
 export interface KeptLog extends VerifiedLog {
+  /** With the floor that a start would have stored, so that a loss in any group counts in this one. */
   readonly noted: NotedGroup;
 }
 
 export class FormerLog {
   private readonly segments: OfflineSegments;
   private readonly opened: { readonly database: UnchangedDatabase; readonly log: StoredLog } | Obstacle;
+  private readonly verified = new Map<GroupId, VerifiedLog | Obstacle>();
+  private verdict: LossVerdict | null = null;
+  private hasPeerEvidence: boolean;
 
   /** Throws DATA_LOCKED if a process has the database open. */
   constructor(
@@ -33,6 +39,7 @@ export class FormerLog {
     private readonly rules: ContentRules,
   ) {
     const { directory } = location;
+    this.hasPeerEvidence = isRolledBack(directory, identity.nodeId);
     this.segments = new OfflineSegments(directory, directory);
     this.opened = this.attempt(() => {
       finishClose(join(directory, databaseFile));
@@ -60,14 +67,43 @@ export class FormerLog {
     return format === `${formatWithSegments}`;
   }
 
+  /** Another node has seen the node store the entries up to `index`. Call it before {@link check}. */
+  compareWithPeer(group: GroupId, index: Index): void {
+    assert(this.verdict === null, "a log was checked before all evidence was known");
+    const own = this.verify(group);
+    this.hasPeerEvidence ||= !(own instanceof Error) && own.last.index < index;
+  }
+
   /** Applies the checks of a start to one group. */
   check(group: GroupId): KeptLog | Obstacle {
+    const verified = this.verify(group);
+    if (verified instanceof Error) return verified;
     return this.read((log) => {
-      if (!this.isOwn(log, group)) throw new CorruptError(`${databaseFile} was written for ${log.owner ?? "no node"}`);
-      const verified = log.verify(group);
       checkGroupFiles(log, verified, this.identity.nodeId, this.rules);
-      return { ...verified, noted: log.withNotes(verified, encodeIdentity(this.identity)) };
+      const { noted, newNotes } = (this.verdict ??= this.checkLosses(log));
+      const own = noted.find((each) => each.group === group);
+      assert(own !== undefined, "a verified log was not compared with its notes");
+      return { ...verified, noted: { ...own, note: newNotes.get(group) ?? own.note } };
     });
+  }
+
+  private verify(group: GroupId): VerifiedLog | Obstacle {
+    return this.verified.getOrInsertComputed(group, () =>
+      this.read((log) => {
+        if (!this.isOwn(log, group))
+          throw new CorruptError(`${databaseFile} was written for ${log.owner ?? "no node"}`);
+        return log.verify(group);
+      }),
+    );
+  }
+
+  private checkLosses(log: StoredLog): LossVerdict {
+    const { identity, rules, hasPeerEvidence } = this;
+    const id = identity.nodeId;
+    for (const group of log.loadedGroups) this.verify(group);
+    const logs = [...this.verified.values()].flatMap((each) => (each instanceof Error ? [] : each));
+    const partnerInLog = (each: VerifiedLog): NodeId | null => rules.partnerOf(each, id);
+    return checkLosses(log, { id, owner: encodeIdentity(identity), logs, partnerInLog, hasPeerEvidence });
   }
 
   /** The parameters of `sql.insertEntry` for each entry of a log that has passed {@link check}. */

@@ -14,10 +14,10 @@ import { OfflineSegments } from "./offline_segments.ts";
 import { checkWriteVersion, openDatabase, UnchangedDatabase } from "./sqlite_database.ts";
 import type { VerifiedLog } from "./sqlite_entries.ts";
 import { checkStoredLog, type ContentRules, type LogVerdict, rejectObstacles } from "./start_check.ts";
-import { type CheckedDirectory, uidOf } from "./permissions.ts";
+import { uidOf } from "./permissions.ts";
 import { SqliteStorage } from "./sqlite.ts";
 
-export interface HoldOptions extends DirectoryOptions, Pick<CheckedDirectory, "recordedPeers"> {
+export interface HoldOptions extends DirectoryOptions {
   readonly rules: ContentRules;
   readonly progress?: Progress;
 }

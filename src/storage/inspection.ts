@@ -15,12 +15,11 @@ import {
   type SqliteParameter,
   type SqliteStatement,
 } from "../runtime/runtime.ts";
-import { readAcknowledgement, readCommittedIndex } from "./acknowledgement_file.ts";
+import { readCommittedIndex } from "./acknowledgement_file.ts";
 import { decodeNote, readCommitFile, newestCommitted } from "./commit_note.ts";
 import { missingStoreError } from "./data_directory.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
 import { databaseFile, chunksOfFile, openRandomAccessFile, wrapFileErrors, closingAfter } from "./files.ts";
-import { type NotedGroup, withNotes } from "./forgetting.ts";
 import { hasIdentity, repairAdvice } from "./identity.ts";
 import { OfflineSegments } from "./offline_segments.ts";
 import { payloadRangeOf } from "./payload_reference.ts";
@@ -252,15 +251,6 @@ export class StoredLog {
   /** See {@link readCommittedIndex}. */
   notedIndex(group: GroupId, owner = this.owner): Index {
     return readCommittedIndex(this.directory, owner, group);
-  }
-
-  /** A verified log, with the notes that the directory has beside it. */
-  withNotes({ row, last, termRuns }: VerifiedLog, owner = this.owner): NotedGroup {
-    const notes = {
-      read: (group: GroupId) => readAcknowledgement(this.directory, owner, group),
-      readCommitted: (group: GroupId) => readCommitFile(this.directory, owner, group),
-    };
-    return withNotes(notes, row.group, { ...row, last, termRuns });
   }
 
   /** Whether a commit note in the log confirms `owner`. The stored owner has no checksum of its own. */

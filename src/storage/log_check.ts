@@ -2,17 +2,19 @@
  * Applies the rules of start_check.ts to a copy of a log, and also reads the entries and values that a start leaves for
  * later (rules P3, P11 and P12). Changes nothing, and continues after finding a problem.
  */
+import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
+import { spacesText } from "../lib/phrases.ts";
 import type { Entry, GroupId, Index, Term } from "../raft/mod.ts";
 import { identityFile, readIdentity } from "./identity.ts";
 import { inspectDirectory, type InspectionOptions, type StoredLog } from "./inspection.ts";
-import { databaseFile, closingAfter } from "./files.ts";
+import { databaseFile, closingAfter, sizeOf } from "./files.ts";
 import type { Segments } from "./segments.ts";
 import { snapshotName, type SnapshotReader } from "./snapshots.ts";
 import { storedSnapshots } from "./snapshot_files.ts";
 import { checkOwner } from "./data_directory.ts";
 import type { CheckedDirectory } from "./permissions.ts";
-import { checkStoredLog, type ContentRules, hasWal, type Obstacle, obstaclesOf } from "./start_check.ts";
+import { checkStoredLog, type ContentRules, type Obstacle, obstaclesOf, spaceNamesOf } from "./start_check.ts";
 
 /** The intact data of one group. */
 export interface CheckedGroup {
@@ -32,10 +34,10 @@ export interface LogReport {
   readonly problems: readonly string[];
   /** The errors with which a start would be refused. */
   readonly obstacles: readonly Obstacle[];
-  /** What the copy of a running single node lacks. It is no problem. */
-  readonly losses: readonly string[];
-  /** The groups that have lost entries earlier, and still wait for a leader to refill them. */
-  readonly waitingGroups: readonly GroupId[];
+  /** The spaces that may have lost entries, and wait for a leader to refill them. */
+  readonly waitingSpaces: readonly string[];
+  /** Whether the only problem is a loss in spaces that have no other voter. */
+  readonly awaitsOperator: boolean;
 }
 
 type ValueCheck = (snapshot: SnapshotReader, segments: Segments) => readonly string[];
@@ -56,7 +58,7 @@ export function checkDirectory(
 ): LogReport {
   const { directory } = location;
   const issues: string[] = [];
-  const { groups, obstacles, losses, waitingGroups } = inspectDirectory(location, (log) => {
+  const found = inspectDirectory(location, (log) => {
     const { ofDatabase, ofFiles, soleVoterGroups, losses, noted, newNotes } = checkStoredLog(
       log,
       location,
@@ -73,8 +75,6 @@ export function checkDirectory(
     const checked = log.groups.map((group) => checkGroup(log, group, issues, validatePayload));
     if (issues.length === 0) report(ofDatabase);
     report(ofFiles);
-    const cause = hasWal(directory) ? "the newest writes are missing" : `${databaseFile}-wal is lost`;
-    for (const loss of issues.length === 0 && newNotes.size > 0 ? losses : []) issues.push(`${cause}: ${loss}`);
     for (const group of log.groups) {
       const failures = obstaclesOf(() => {
         const problems = checkSnapshot(log, group, checkValues);
@@ -85,18 +85,34 @@ export function checkDirectory(
       report(failures);
     }
     report(ofReplay);
-    const waitingGroups = noted.flatMap(({ group, note }) => (note?.floor ? group : []));
+    const id = noted.length === 0 ? 0 : readIdentity(directory)?.nodeId;
+    const waiting = noted.flatMap(({ group, note }) => {
+      const floor = (newNotes.get(group) ?? note)?.floor;
+      return floor ? { group, isAlone: floor.partner === id } : [];
+    });
+    const names = spaceNamesOf(
+      log,
+      location.rules,
+      waiting.map(({ group }) => group),
+    );
+    const alone = names.filter((_, at) => waiting[at]?.isAlone);
+    const isIntact = issues.length === 0;
+    const hasWal = sizeOf(join(directory, `${databaseFile}-wal`)) > 0;
+    const cause = hasWal ? "the newest writes are missing" : `${databaseFile}-wal is lost`;
+    for (const loss of isIntact ? losses : []) issues.push(`${cause}: ${loss}`);
+    if (isIntact && alone.length > 0)
+      issues.push(`${spacesText(alone)} may lack acknowledged writes, and this node is the only voter`);
     return {
       groups: checked,
       obstacles: [...ofDatabase, ...ofFiles, ...ofReplay],
-      losses: newNotes.size === 0 ? losses : [],
-      waitingGroups,
+      waitingSpaces: names.filter((_, at) => !waiting[at]?.isAlone),
+      awaitsOperator: isIntact && alone.length > 0,
     };
   });
   const snapshots = storedSnapshots(directory).list().length;
   const more = issues.length - issuesMax;
   if (more > 0) issues.splice(issuesMax, more, `and ${more} more`);
-  return { groups, snapshots, problems: issues, obstacles, losses, waitingGroups };
+  return { ...found, snapshots, problems: issues };
 }
 
 function identityIssues(directory: string, log: StoredLog): readonly string[] {

@@ -14,6 +14,10 @@ export class MemoryAcknowledgements implements AcknowledgementStore {
   syncCount = 0;
   private readonly slots = new Map<GroupId, Versions>();
 
+  groups(): readonly GroupId[] {
+    return [...this.slots.keys()].filter((group) => this.read(group) !== null);
+  }
+
   read(group: GroupId): Acknowledgement | null {
     return this.slots.get(group)?.at(-1) ?? null;
   }

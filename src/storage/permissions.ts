@@ -10,8 +10,6 @@ export interface CheckedDirectory {
   readonly directory: string;
   /** The user that runs the node. Default: the user of this process. */
   readonly user?: { readonly uid: number; readonly gid: number } | undefined;
-  /** How many other members the host has recorded for this node, outside the directory. */
-  readonly recordedPeers?: number;
 }
 
 const { R_OK, W_OK, X_OK } = constants;

@@ -4,19 +4,19 @@
  */
 import { constants, statSync } from "node:fs";
 import { join } from "node:path";
-import { CorruptError, proa, ProaError } from "../lib/errors.ts";
+import { CorruptError, type Hint, proa, ProaError } from "../lib/errors.ts";
+import { spacesText } from "../lib/phrases.ts";
 import type { Progress } from "../lib/progress_log.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
 import { errorCode, orNull } from "../lib/system_errors.ts";
 import type { Entry, GroupId, NodeId } from "../raft/mod.ts";
-import { isCopiedAcknowledgement } from "./acknowledgement_file.ts";
 import { checkOwner, missingStoreError } from "./data_directory.ts";
 import { topLevelFiles } from "./data_files.ts";
 import { accessError, type CheckedDirectory, uidOf } from "./permissions.ts";
-import { databaseFile, closingAfter, namesIn, sizeOf } from "./files.ts";
-import { lastTermOf, lossOf, type NoteAfterLoss, type NotedGroup, notesAfterLosses } from "./forgetting.ts";
+import { databaseFile, closingAfter, sizeOf } from "./files.ts";
 import { readIdentity, repairAdvice } from "./identity.ts";
 import type { StoredLog } from "./inspection.ts";
+import { checkLosses, isIntactSnapshot, type LossVerdict } from "./loss_check.ts";
 import { segmentsDirectory } from "./segment_files.ts";
 import { payloadRangeOf } from "./payload_reference.ts";
 import { resolveEntry } from "./segmented_log.ts";
@@ -41,21 +41,18 @@ export interface ContentRules {
   checkSnapshot(snapshot: SnapshotReader): void;
   /** The numbers of the segments that a snapshot refers to. May be slow. */
   segmentsOf(snapshot: SnapshotReader, segments: Segments): Iterable<number>;
+  /** The names of the spaces other than `default`, as far as the log has them. May be slow. */
+  spaceNames?(log: StoredLog): ReadonlyMap<GroupId, string>;
 }
 
-export interface LogVerdict {
+/** The losses are empty if the database has a problem. They are no obstacle if the node can wait for a leader. */
+export interface LogVerdict extends LossVerdict {
   /** Problems of the database. `proa log verify` lists these in more detail. */
   readonly ofDatabase: readonly Obstacle[];
   /** Problems of the files that the database refers to. */
   readonly ofFiles: readonly Obstacle[];
   readonly groups: ReadonlyMap<GroupId, VerifiedLog>;
   readonly soleVoterGroups: readonly GroupId[];
-  /** The logs with their notes; empty if the database has a problem. */
-  readonly noted: readonly NotedGroup[];
-  /** The evidence that logs have lost their ends. It is no obstacle if a leader can refill the node. */
-  readonly losses: readonly string[];
-  /** The notes that a start must store before it loads a log, because of those losses. None for a live copy. */
-  readonly newNotes: ReadonlyMap<GroupId, NoteAfterLoss>;
 }
 
 /** Checks the access to the directory and its entries. Needs no lock. Only a managed node checks the files in `pki`. */
@@ -112,61 +109,51 @@ export function checkStoredLog(
   const partners = new Map([...groups].map(([group, verified]) => [group, rules.partnerOf(verified, id)]));
   const isSoleVoter = (group: GroupId): boolean => partners.get(group) === id;
   const soleVoterGroups = [...groups.keys()].filter(isSoleVoter);
-  const noted = ofDatabase.length === 0 ? [...groups.values()].map((verified) => log.withNotes(verified)) : [];
-  const losses = noted.flatMap((group) => lossOf(group) ?? []);
-  const isTolerated = noted.every((each) => isSoleVoter(each.group) && mayBeLiveCopy(each, { log, checked, id }));
-  const newNotes = notesAfterLosses(isTolerated ? [] : noted, {
-    id,
-    partnerInLog: (group) => partners.get(group) ?? null,
+  const partnerInLog = ({ row }: VerifiedLog): NodeId | null => partners.get(row.group) ?? null;
+  const verdict =
+    ofDatabase.length === 0 && groups.size > 0
+      ? checkLosses(log, { id, owner: log.owner, logs: [...groups.values()], partnerInLog })
+      : noLosses;
+  // Without the space `default` a node serves nothing, so a refusal tells the operator sooner than a wait. A start would also
+  // delete a snapshot that its log does not know.
+  const isRefused = (isSoleVoter(0) && verdict.newNotes.size > 0) || verdict.newerSnapshots.length > 0;
+  if (isRefused && ofFiles.length === 0)
+    ofFiles.push(lostEndError(directory, verdict, { id, spaces: spaceNamesOf(log, rules, soleVoterGroups) }));
+  return { ...verdict, ofDatabase, ofFiles, groups, soleVoterGroups };
+}
+
+const noLosses: LossVerdict = { noted: [], losses: [], newerSnapshots: [], newNotes: new Map() };
+
+/** A space whose creation the log has lost is named by its id. */
+export function spaceNamesOf(log: StoredLog, rules: ContentRules, groups: readonly GroupId[]): readonly string[] {
+  const names = groups.some((group) => group !== 0) ? rules.spaceNames?.(log) : undefined;
+  return groups.map((group) => (group === 0 ? "default" : (names?.get(group) ?? `#${group}`)));
+}
+
+function lostEndError(
+  directory: string,
+  { noted, losses, newerSnapshots }: LossVerdict,
+  { id, spaces }: { readonly id: NodeId; readonly spaces: readonly string[] },
+): ProaError {
+  const newer = newerSnapshots.length > 0 ? newerSnapshots.join(" and ") : `its notes: ${losses[0] ?? ""}`;
+  const reason = `${spacesText(spaces)} may lack acknowledged writes, because the log is older than ${newer}`;
+  // Only a note that is newer than the log shows that no voter has joined since.
+  const isAlone = newerSnapshots.length === 0 && noted.some(({ group, note }) => group === 0 && note?.partner === id);
+  return new ProaError("DATA_CORRUPT", `Cannot use the data in ${directory}: ${reason}`, {
+    hint: lostEndHint(directory),
+    reason: isAlone ? "log_incomplete" : undefined,
   });
-  // Without the space `default` a node serves nothing, so a refusal tells the operator sooner than a wait.
-  const ofDefault = isSoleVoter(0) && newNotes.has(0) ? noted.find(({ group }) => group === 0) : undefined;
-  const evidence = ofDefault === undefined || ofFiles.length > 0 ? null : lossOf(ofDefault);
-  if (evidence !== null) ofFiles.push(lostEndError(directory, evidence));
-  return { ofDatabase, ofFiles, groups, soleVoterGroups, noted, losses, newNotes };
 }
 
-/**
- * Whether the log of a sole voter has lost nothing, or only what a copy of the running node would lack: its notes were copied
- * a moment after its log. Such a copy is a backup, and as good as one that was made a moment earlier.
- */
-function mayBeLiveCopy(
-  noted: NotedGroup,
-  { log, checked, id }: { readonly log: StoredLog; readonly checked: CheckedDirectory; readonly id: NodeId },
-): boolean {
-  const { group, hardState, note } = noted;
-  if (lossOf(noted) === null) return true;
-  if (!hasWal(log.directory) || (hardState.term > 0 && lastTermOf(noted) > hardState.term)) return false;
-  // Format (0.6.0): a directory has no notes, so only the host's record can show that voters have joined since.
-  if (note === null) return (checked.recordedPeers ?? 0) < 2;
-  return note.partner === id && note.floor === null && isCopiedAcknowledgement(log.directory, log.owner, group);
-}
-
-/** A crash leaves a write-ahead log, and so does a copy of a running node. */
-export function hasWal(directory: string): boolean {
-  return sizeOf(join(directory, `${databaseFile}-wal`)) > 0;
-}
-
-function lostEndError(directory: string, evidence: string): ProaError {
-  return new ProaError(
-    "DATA_CORRUPT",
-    `Cannot use the data in ${directory}: the log is older than its notes: ${evidence}`,
-    {
-      hint: [
-        `${outdatedLogAdvice(directory)}. To give up the newer writes instead, as after you have copied an old data ` +
-          "directory over this one, run ",
-        proa`node repair --accept-loss --data ${directory}`,
-      ],
-    },
-  );
-}
-
-function outdatedLogAdvice(directory: string): string {
-  return (
+/** For a node that is the only voter of a space, and has lost writes. */
+export function lostEndHint(directory: string): Hint {
+  return [
     `put the current ${databaseFile} and ${databaseFile}-wal back. If they are lost, and members that joined later have a ` +
-    `quorum, ${repairAdvice}. Otherwise, run proa backup save rescued.snapshot --data ${quoteWord(directory)} and ` +
-    "restore that file"
-  );
+      `quorum, ${repairAdvice}. To save what can be read, run proa backup save rescued.snapshot --data ` +
+      `${quoteWord(directory)}. To give up the newer writes, as for a copy of a running node or after you have copied an ` +
+      "old data directory over this one, run ",
+    proa`node repair --accept-loss --data ${directory}`,
+  ];
 }
 
 /** Throws the first obstacle among the files that one verified log refers to. */
@@ -208,27 +195,18 @@ export function openRecordedSnapshot(
 
 /** The name of a snapshot of the group that can be read whole. */
 export function intactSnapshotOf(directory: string, group: GroupId): string | undefined {
-  const store = storedSnapshots(directory);
-  return store
+  return storedSnapshots(directory)
     .list()
-    .find((name) => parseSnapshotName(name)?.group === group && obstaclesOf(() => store.verify(name)).length === 0);
+    .find((name) => parseSnapshotName(name)?.group === group && isIntactSnapshot(directory, name));
 }
 
 /** The snapshots and segments of all groups. Files that no group refers to are left over from a crash, and do not count. */
 class GroupFiles {
-  private readonly snapshotNames = new Map<GroupId | undefined, string[]>();
-
   constructor(
     private readonly log: StoredLog,
     private readonly checked: CheckedDirectory,
     private readonly rules: ContentRules,
-  ) {
-    const names = orNull(() => namesIn(join(log.directory, snapshotsDirectory))) ?? [];
-    for (const name of names) {
-      const group = parseSnapshotName(name)?.group;
-      this.snapshotNames.getOrInsert(group, []).push(name);
-    }
-  }
+  ) {}
 
   check(verified: VerifiedLog, id: NodeId): void {
     const { log, rules } = this;
@@ -241,7 +219,6 @@ class GroupFiles {
     const commands = group === 0 && snapshot.index === 0 ? log.firstCommands(group) : null;
     if (commands !== null) rules.checkCommands(commands);
     if (rules.partnerOf(verified, id) !== id) return; // the leader sends what is missing
-    this.rejectOutdatedLog(verified);
     const segments = log.segments.of(group);
     for (const stored of verified.references.filter(({ index }) => index > snapshot.index)) {
       const entry = resolveEntry(stored, segments);
@@ -262,42 +239,6 @@ class GroupFiles {
     if (errorsOf(segments.all().map(({ number }) => number)).length === 0) return;
     rejectObstacles(errorsOf(verified.references.flatMap((entry) => payloadRangeOf(entry)?.segment ?? [])));
     rejectObstacles(errorsOf(this.withSnapshot(verified, (reader) => this.rules.segmentsOf(reader, segments)) ?? []));
-  }
-
-  /**
-   * A sole voter commits only durable entries and receives no snapshot, so no crash leaves another file ahead of its log.
-   * A start would lose acknowledged writes, and delete the files that still hold them.
-   */
-  private rejectOutdatedLog(verified: VerifiedLog): void {
-    const {
-      row: { group, snapshot },
-      last,
-    } = verified;
-    const { directory } = this.log;
-    const isAhead = (name: string): boolean =>
-      (parseSnapshotName(name)?.index ?? 0) > last.index &&
-      obstaclesOf(() => storedSnapshots(directory).verify(name)).length === 0;
-    const onlySnapshot = snapshot.index === 0 ? this.snapshotNames.get(group)?.find(isAhead) : undefined;
-    const newer = [
-      ...(onlySnapshot === undefined ? [] : [join(snapshotsDirectory, onlySnapshot)]),
-      ...(group === 0 ? this.snapshotsOfLostGroups() : []),
-    ].join(" and ");
-    if (newer === "") return;
-    throw new ProaError(
-      "DATA_CORRUPT",
-      `Cannot use the data in ${directory}: the log of group ${group} ends at entry ${last.index}, and is older than ${newer}`,
-      { hint: `${outdatedLogAdvice(directory)}. To discard the newer writes instead, move ${newer} elsewhere` },
-    );
-  }
-
-  /** The log records a group before its first snapshot. Only an interrupted drop leaves a snapshot without a group. */
-  private snapshotsOfLostGroups(): readonly string[] {
-    const { directory, hasDroppedGroups, loadedGroups } = this.log;
-    if (hasDroppedGroups) return [];
-    const known = new Set(loadedGroups);
-    return [...this.snapshotNames.keys()]
-      .flatMap((group) => (group === undefined || known.has(group) ? [] : (intactSnapshotOf(directory, group) ?? [])))
-      .map((name) => join(snapshotsDirectory, name));
   }
 }
 

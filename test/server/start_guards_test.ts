@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { silentLogger as logger } from "../../src/lib/logger.ts";
-import { checkEmptyDirectory, memberRecorder, recordedPeersOf } from "../../src/server/founding.ts";
+import { checkEmptyDirectory, memberRecorder, recordedPeerAddresses } from "../../src/server/founding.ts";
 import { enforceRecordedSecurity, recordSecurity } from "../../src/server/recorded_security.ts";
 import type { StartOptions } from "../../src/server/settings.ts";
 import { writeIdentity } from "../../src/storage/identity.ts";
@@ -125,7 +125,7 @@ test("the empty directory of a former member creates a cluster only with explici
     expect(await accepted()).toBe("defaults init alone listed join");
     member.servers = servers;
     record();
-    expect(recordedPeersOf(membersDirectory, volume)).toBe(2);
+    expect(recordedPeerAddresses(membersDirectory, volume)).toHaveLength(2);
     rmSync(data);
     expect(await accepted()).toBe("listed join");
     await new Promise((resolve) => peer.close(resolve));

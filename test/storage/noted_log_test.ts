@@ -4,10 +4,12 @@ import {
   lossOf,
   MemoryAcknowledgements,
   MemoryStorage,
+  missingLogs,
   NotedLog,
   notesAfterLosses,
   storeNotes,
 } from "../../src/storage/mod.ts";
+import { combinations } from "./combinations.ts";
 import { entriesOf, threeVoters, writeOf } from "./writes.ts";
 
 function scene({ notes = new MemoryAcknowledgements(), disk = new MemoryStorage() } = {}) {
@@ -44,6 +46,70 @@ test.each([
   expect(confirmed).toEqual([1]);
   settle();
   expect(confirmed).toEqual([1, 2, 3]);
+});
+
+test("P18 in any order of writes and syncs, a confirmed change has a durable note, and confirmations keep their order", () => {
+  const changes = {
+    term: ({ hardState }) => ({ hardState: { term: hardState.term + 1, vote: null } }),
+    vote: ({ hardState }) => ({ hardState: { ...hardState, vote: hardState.vote ?? 2 } }),
+    partner: ({ partner }) => ({ partner: partner === 2 ? 3 : 2 }),
+    floor: (state) => ({ floor: state.floor === null ? floor : null }),
+    append: () => ({}),
+    empty: () => null,
+  };
+  const steps = [...Object.keys(changes), "sync", "checkpoint"];
+  const exact = ({ hardState, partner, floor }) => JSON.stringify([hardState, partner, floor !== null]);
+  for (const row of combinations({ first: steps, second: steps, third: steps, fourth: steps })) {
+    const { log, notes, disk, confirmed, syncs, write, settle } = scene();
+    const states = [null, { hardState: { term: 3, vote: null }, partner: 2, floor: null, last: 5 }];
+    write({ ...elected, hardState: states[1].hardState, partner: 2 });
+    settle();
+    const stale = [];
+    log.onPersisted = (_group, seq) => {
+      confirmed.push(seq);
+      const durable = exact(notes.crash(() => 0).read(0));
+      if (!states.slice(seq).some((state) => exact(state) === durable)) stale.push(seq);
+    };
+    for (const step of Object.values(row)) {
+      if (step === "sync") syncs.shift()?.();
+      else if (step === "checkpoint") log.onCheckpoint();
+      else {
+        const before = states.at(-1);
+        const change = changes[step](before);
+        const last = before.last + Number(change !== null);
+        states.push({ ...before, ...change, last });
+        const entries = entriesOf({ from: last, to: last, term: 3 });
+        write(change === null ? {} : { entries, partner: before.partner, ...change });
+        disk.completeAll();
+      }
+    }
+    settle();
+    expect([row, stale, confirmed]).toEqual([row, [], [...states.keys()].slice(1)]);
+  }
+});
+
+test("P18 a start syncs its note before the core repeats a vote, also for a space", () => {
+  const { notes, disk, write, settle } = scene();
+  write(elected);
+  settle();
+  write({ hardState: { term: 3, vote: 3 } });
+  const survived = notes.crash(() => 0);
+  new NotedLog(disk.crash({ unconfirmed: 1 }), survived).loadAll([{ group: 0, bootstrap: threeVoters }]);
+  expect(survived.crash(() => 0).read(0).hardState).toEqual({ term: 3, vote: 3 });
+});
+
+test("P18 a dropped group is not missing, even if the power fails at once", () => {
+  const { log, notes, write, settle } = scene();
+  write(elected);
+  settle();
+  const missing = () =>
+    missingLogs(
+      notes.crash(() => 0),
+      [],
+    ).length;
+  expect(missing()).toBe(1);
+  log.drop([0], 1, () => undefined);
+  expect(missing()).toBe(0);
 });
 
 test("P18 an append is noted before it is confirmed, and is synced only after a checkpoint, without a wait", () => {
@@ -165,18 +231,19 @@ test.each([
   expect(lossOf(logWith(note)) !== null).toBe(isLoss);
 });
 
-test("P18 a loss gives every group with other voters a floor, also if the start is interrupted", () => {
+test("P18 a loss gives every group a floor, also if the start is interrupted", () => {
   const logs = [
     logWith({ hardState: { term: 7, vote: 2 } }),
     logWith({}, { group: 1 }),
     logWith({ partner: 1 }, { group: 2 }),
   ];
-  const found = notesAfterLosses(logs, { id: 1, partnerInLog: () => null });
+  const found = notesAfterLosses(logs, { partnerInLog: () => null });
   expect([...found].map(([group, note]) => [group, note.floor.term, note.termMin])).toEqual([
     [0, 8, 8],
     [1, 4, 4],
+    [2, 4, 4],
   ]);
   const calls = [];
   storeNotes({ write: (group) => calls.push(group), syncNow: () => calls.push("sync") }, found);
-  expect(calls).toEqual([1, "sync", 0, "sync"]);
+  expect(calls).toEqual([1, 2, "sync", 0, "sync"]);
 });

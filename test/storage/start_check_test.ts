@@ -6,7 +6,10 @@ import { newMembership } from "../../src/raft/mod.ts";
 import { encodeMembership } from "../../src/wire/mod.ts";
 import { partnerInLog } from "../../src/server/checks/content_rules.ts";
 import { CommitFile, commitFile } from "../../src/storage/commit_note.ts";
+import { FormerLog } from "../../src/storage/former_log.ts";
 import {
+  AcknowledgementFile,
+  encodeIdentity,
   checkDirectory,
   checkStoredLog,
   closingAfter,
@@ -14,6 +17,8 @@ import {
   inspectDirectory,
   openDataDirectory,
   openSnapshotFiles,
+  readIdentity,
+  writeQuarantine,
 } from "../../src/storage/mod.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -65,19 +70,17 @@ for (const [name, configuration] of Object.entries(configurations)) {
           group: [0, 1],
           index: [lastIndex - 1, lastIndex, lastIndex + 1],
           term: [storedTerm, storedTerm + 1],
-          wal: ["present", "empty", "missing"],
-          recordedPeers: [undefined, 1, 2],
+          wal: ["present", "missing"],
         })) {
-          const { group, index, term, wal, recordedPeers } = row;
+          const { group, index, term, wal } = row;
           writeNote(log, row);
-          writeFileSync(join(directory, walName), wal === "present" ? "header" : "");
+          writeFileSync(join(directory, walName), "header");
           if (wal === "missing") rmSync(join(directory, walName));
-          const { ofDatabase, ofFiles, losses, newNotes } = checkStoredLog(log, { directory, recordedPeers }, rules);
-          const mayBeLiveCopy = isSole && wal === "present" && term === storedTerm && recordedPeers !== 2;
-          const isShort = index > lastIndex && !mayBeLiveCopy;
-          const isRefused = isShort && isSole && group === 0;
-          expect([row, ofDatabase, ofFiles.length, losses.length]).toEqual([row, [], +isRefused, +(index > lastIndex)]);
-          expect([row, [...newNotes.keys()]]).toEqual([row, !isShort ? [] : isSole ? [group] : [0, 1]]);
+          const { ofDatabase, ofFiles, losses, newNotes } = checkStoredLog(log, { directory }, rules);
+          const isShort = index > lastIndex;
+          const isRefused = isShort && isSole;
+          expect([row, ofDatabase, ofFiles.length, losses.length]).toEqual([row, [], +isRefused, +isShort]);
+          expect([row, [...newNotes.keys()]]).toEqual([row, isShort ? [0, 1] : []]);
           const floor = {
             index,
             term: term + 1,
@@ -85,7 +88,7 @@ for (const [name, configuration] of Object.entries(configurations)) {
             lostIndex: index,
           };
           if (isShort) expect(newNotes.get(group)).toMatchObject({ floor, termMin: term + 1 });
-          if (wal !== "missing" || recordedPeers === 2) continue;
+          if (wal !== "missing") continue;
           expect([row, checkDirectory(options, () => null).problems.length]).toEqual([row, +isShort]);
           const start = () => new HeldDirectory(options).close();
           if (isRefused) expect(start).toThrow(`ends at entry ${lastIndex}, but entry ${index} was committed`);
@@ -108,11 +111,55 @@ test("a sole voter rejects a log that is older than an intact snapshot, or that 
         for (const row of combinations({ group: [0, 1, 2], index: [lastIndex, lastIndex + 1] })) {
           const path = join(folder, write(openSnapshotFiles(folder), metaAt(0, row), imageOf(1000)));
           const isEvidence = row.group === 2 ? !hasDropped : row.index > lastIndex;
-          expect([row, checkStoredLog(log, options, rules).ofFiles.length]).toEqual([row, Number(isEvidence)]);
+          const { ofFiles, newNotes } = checkStoredLog(log, options, rules);
+          expect([row, ofFiles.length, newNotes.size]).toEqual([row, +isEvidence, 2 * isEvidence]);
           flipBit(path, statSync(path).size - 500);
           expect([row, checkStoredLog(log, options, rules).ofFiles]).toEqual([row, []]);
           rmSync(path);
         }
+      });
+    });
+  }
+});
+
+test("P18 the note of a group that the log lacks shows a loss, unless the group was discarded", () =>
+  inTempDirectory((directory) => {
+    const options = writeLogs(directory, [alone, alone]);
+    inspectDirectory(options, (log) => {
+      const note = {
+        hardState: { term: 1, vote: 1 },
+        last: { index: 1, term: 1 },
+        partner: 1,
+        floor: null,
+        termMin: 0,
+      };
+      const flooredWith = (changes) => {
+        closingAfter(new AcknowledgementFile(directory, log.owner), (file) => file.write(2, { ...note, ...changes }));
+        return [...checkStoredLog(log, options, rules).newNotes.keys()];
+      };
+      expect([flooredWith({}), flooredWith({ mayLackLog: true })]).toEqual([[0, 1, 2], []]);
+    });
+  }));
+
+test("P18 a repair distrusts every log that it keeps, whatever shows the loss", async () => {
+  const alarm = { kind: "ROLLBACK", node: 1, message: "" };
+  const evidence = {
+    none: (former) => former.compareWithPeer(0, lastIndex),
+    note: (_, directory) =>
+      writeNote(
+        { directory, owner: encodeIdentity(readIdentity(directory)) },
+        { group: 0, index: lastIndex + 1, term: 1 },
+      ),
+    peer: (former) => former.compareWithPeer(0, lastIndex + 1),
+    quarantine: () => undefined,
+  };
+  for (const [name, add] of Object.entries(evidence)) {
+    await inTempDirectory((directory) => {
+      const options = writeLogs(directory, [alone, alone]);
+      if (name === "quarantine") writeQuarantine(directory, { alarm, group: 0, boot: 1 });
+      closingAfter(new FormerLog(options, readIdentity(directory), rules), (former) => {
+        add(former, directory);
+        expect([name, former.check(1).noted.note?.floor.partner]).toEqual([name, name === "none" ? undefined : 1]);
       });
     });
   }

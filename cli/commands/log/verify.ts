@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { shortageOf } from "../../../src/lib/file_system_size.ts";
+import { spacesText } from "../../../src/lib/phrases.ts";
 import { errorCode } from "../../../src/lib/system_errors.ts";
 import { authorityInData } from "../../../src/recovery/local_repair.ts";
 import { isCorruptPki } from "../../../src/server/managed/corrupt_pki.ts";
@@ -10,8 +11,6 @@ import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
 import { checkReplay, valueProblemsOf } from "../../../src/recovery/survivor.ts";
 import { stateFileObstacles } from "../../../src/server/checks/state_files.ts";
 import { storeOrReplicaRules } from "../../../src/server/checks/store_rules.ts";
-import { recordedPeersOf } from "../../../src/server/founding.ts";
-import { membersDirectory } from "../../../src/host/state_paths.ts";
 import {
   accessObstacles,
   checkDirectory,
@@ -20,6 +19,7 @@ import {
   hasIdentity,
   isDamage,
   type LogReport,
+  lostEndHint,
   nodeUserOf,
   type Obstacle,
   obstaclesOf,
@@ -47,9 +47,8 @@ export async function verifyLog({ directory }: RequestOf<"log verify">, context:
   }
 }
 
-async function verifyDirectory(directory: string, { runtime, output, env }: Context): Promise<void> {
-  const recordedPeers = recordedPeersOf(membersDirectory(env), directory);
-  const location = { directory, user: nodeUserOf(directory), recordedPeers };
+async function verifyDirectory(directory: string, { runtime, output }: Context): Promise<void> {
+  const location = { directory, user: nodeUserOf(directory) };
   const remembered = await checkRememberedFiles(location);
   const report = wrapFileErrors(`read ${directory}`, () => reportOf(location, remembered, runtime));
   const { groups, snapshots, problems, obstacles, notes } = report;
@@ -77,17 +76,25 @@ async function verifyDirectory(directory: string, { runtime, output, env }: Cont
     const shortage = shortageOf(volume);
     if (shortage !== null) output.note(`the file system of ${volume.path} has ${shortage}: the node will reject puts`);
   }
-  for (const loss of report.losses) output.note(`the newest writes are missing: ${loss}`);
-  for (const group of report.waitingGroups)
-    output.note(`group ${group} may lack acknowledged writes, and does not vote until a leader has refilled it`);
+  if (report.waitingSpaces.length > 0) {
+    const spaces = spacesText(report.waitingSpaces);
+    output.note(`${spaces} may lack acknowledged writes: the node does not vote until a leader has refilled it`);
+  }
   for (const note of notes) output.note(`a node cannot start here: ${note}`);
   if (problems.length === 0) return output.note("ok");
   const more = problems.length === 1 ? "" : `, and ${problems.length - 1} more`;
+  const message = `Verification of ${directory} failed: ${problems[0] ?? ""}${more}`;
+  const isSoleLoss =
+    obstacle === undefined
+      ? report.awaitsOperator
+      : obstacle instanceof ProaError && obstacle.reason === "log_incomplete";
+  if (isSoleLoss)
+    throw new ProaError("CHECK_FAILED", message, { hint: lostEndHint(directory), reason: "log_incomplete" });
   const ownHint =
     obstacle instanceof ProaError && (obstacle.code === "DATA_FOREIGN" || problems.includes(obstacle.message))
       ? obstacle.hint
       : undefined;
-  throw new ProaError("CHECK_FAILED", `Verification of ${directory} failed: ${problems[0] ?? ""}${more}`, {
+  throw new ProaError("CHECK_FAILED", message, {
     hint: ownHint ?? recoveryHint(directory),
     reason: obstacle === undefined || isDamage(obstacle) ? "corrupt_file" : undefined,
   });
@@ -124,6 +131,7 @@ function reportOf(checked: CheckedDirectory, remembered: RememberedFiles, runtim
   const quarantine = alarm === undefined ? [] : [`the node is out of service until it is repaired: ${alarm.message}`];
   return {
     ...report,
+    awaitsOperator: report.awaitsOperator && alarm === undefined,
     notes: tolerated.map(({ message }) => message),
     obstacles: [...others.filter((obstacle) => !isRestoredAtStart(obstacle)), ...report.obstacles],
     problems: [...new Set([...others.map(({ message }) => message), ...report.problems, ...quarantine])],

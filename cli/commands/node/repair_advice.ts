@@ -24,7 +24,8 @@ export function withRepairAdvice(error: unknown, data: string, context: Context,
     .join(" and ");
   const command = proa`node repair --data ${directory}`;
   if (files !== "") return error.with({ hint: [`put back the lost or corrupt ${files} with this command: `, command] });
-  if (!isDamage(error)) return error;
+  // No other voter has the writes of a sole voter, and the error has its own advice.
+  if (!isDamage(error) || error.reason === "log_incomplete") return error;
 
   const isKnown = knownAddresses(directory, identity.nodeId, context).peers.length > 0;
   const endpoints = isKnown ? [] : peersIn(given, identity.nodeId);

@@ -32,6 +32,8 @@ export const storeRules: ContentRules = {
       if (store.files?.isCheckpoint(snapshot) === true) load(store, snapshot);
       return [...(store.files?.large.liveBytes.keys() ?? [])];
     }),
+  spaceNames: (log) =>
+    new Map(readCommitted(log, ({ spaces }) => spaces.list.map(({ id, name }) => [id, name]), log.bounds(0).last)),
 };
 
 /** For a tool, which accepts the directories of both kinds. */

@@ -1,6 +1,7 @@
 /** Gives this node floors if its peers have seen it lose entries, and raises the alarm of any floor (rule P18). */
 import { refillWaitOf } from "../../driver/mod.ts";
 import { type Alarm, awaitedText } from "../../lib/alarms.ts";
+import { spacesText } from "../../lib/phrases.ts";
 import { type GroupId, type NodeId, partnerOf, unknownFloor } from "../../raft/mod.ts";
 import type { Node } from "../../store/groups/mod.ts";
 import type { Report } from "./report.ts";
@@ -18,7 +19,7 @@ export class ForgottenWrites {
     if (hasEvidence && !this.isReported) {
       this.isReported = true;
       for (const group of node.hostedGroups)
-        if (this.ownPartner(group) !== node.id) node.raiseFloor(group, unknownFloor);
+        node.raiseFloor(group, { ...unknownFloor, partner: this.soleVoterOf(group) });
     }
     for (const [group, , committed] of hasEvidence ? report.logs : []) {
       if (!node.hosts(group) || this.compared.has(group)) continue;
@@ -28,10 +29,16 @@ export class ForgottenWrites {
     }
     for (const [group] of report.logs) {
       const floor = node.hosts(group) ? node.inspect(group).floor : null;
-      if (floor?.term !== Infinity || floor.partner !== null) continue;
+      if (floor?.term !== Infinity || (floor.partner ?? node.id) !== node.id) continue;
       if (report.pairs.some(([id, partner]) => id === group && partner === node.id))
         node.raiseFloor(group, { ...floor, partner: from });
     }
+  }
+
+  /** This node, if it is the only voter in its log. An existing floor may know of later voters. */
+  private soleVoterOf(group: GroupId): NodeId | null {
+    const { node } = this;
+    return node.inspect(group).floor === null && this.ownPartner(group) === node.id ? node.id : null;
   }
 
   private ownPartner(group: GroupId): NodeId | null {
@@ -47,20 +54,26 @@ export class ForgottenWrites {
     });
   }
 
-  /** The alarm names the first space that waits. It does not stop the node, whose other spaces may be current. */
+  /** The alarm names the spaces that wait. It does not stop the node, whose other spaces may be current. */
   get alarms(): readonly Alarm[] {
     const { node } = this;
     const waits = node.hostedGroups.flatMap((group) => {
       const wait = node.hosts(group) ? refillWaitOf(node.inspect(group)) : null;
       return wait === null ? [] : { ...wait, group };
     });
-    const [first] = waits;
-    if (first === undefined) return [];
-    const space = first.group === 0 ? "default" : (node.spaces.byId(first.group)?.name ?? `${first.group}`);
-    const more = waits.length === 1 ? "" : ` and in ${waits.length - 1} more`;
-    const awaited = [...new Set(waits.flatMap((wait) => wait.awaited))].sort((a, b) => a - b);
-    const lost = `acknowledged writes in space ${space} (after revision ${node.storeOf(first.group).revision})${more}`;
-    const message = `node ${node.id} may have lost ${lost}, and ${awaitedText({ ...first, awaited })}`;
+    if (waits.length === 0) return [];
+    const clauses = [true, false].flatMap((isAlone) => {
+      const chosen = waits.filter((wait) => wait.is_only_voter === isAlone);
+      const [first] = chosen;
+      if (first === undefined) return [];
+      const names = chosen.map(({ group }) =>
+        group === 0 ? "default" : (node.spaces.byId(group)?.name ?? `#${group}`),
+      );
+      const revision = chosen.length === 1 ? ` (after revision ${node.storeOf(first.group).revision})` : "";
+      const awaited = [...new Set(chosen.flatMap((wait) => wait.awaited))].sort((a, b) => a - b);
+      return `in ${spacesText(names)}${revision}, and ${awaitedText({ ...first, awaited })}`;
+    });
+    const message = `node ${node.id} may have lost acknowledged writes ${clauses.join("; also ")}`;
     return [{ kind: "ROLLBACK", node: node.id, message, cause: "log_incomplete" }];
   }
 }

@@ -294,6 +294,9 @@ export class HealthMonitor implements NodeHealth {
         const boot = incarnations.repeatedBoot;
         return boot === null ? [] : [[report.process, boot] as const];
       }),
+      truncated: this.livePeers.flatMap(([, { report, incarnations }]) =>
+        incarnations.truncatedLogs.some(({ group }) => !node.spaces.wasRemoved(group)) ? report.process : [],
+      ),
     });
     this.unsent = [];
     const message = {
@@ -329,7 +332,10 @@ export class HealthMonitor implements NodeHealth {
     }
     const [, boot] = report.rolledBack.find(([process]) => process === options.process) ?? [];
     if (boot !== undefined) this.enterQuarantine({ alarm: rollbackOf(node.id), group: 0, boot });
-    const hasEvidence = report.alarms.some((alarm) => isSame(alarm, rollbackOf(node.id)));
+    const alarm = report.alarms.find((each) => isSame(each, rollbackOf(node.id)));
+    // The alarm of a short log may concern an earlier process, whose loss has been accepted since.
+    const isTruncated = report.truncated?.includes(options.process) ?? alarm !== undefined;
+    const hasEvidence = isTruncated || (alarm !== undefined && stopsNode(alarm));
     if (this.quarantine === null) this.forgotten.onReport(from, report, { hasEvidence });
     this.update();
   }

@@ -45,6 +45,11 @@ export interface Report extends Incarnation {
   readonly pairs: readonly (readonly [group: GroupId, partner: NodeId])[];
   /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
   readonly rolledBack: readonly (readonly [process: number, boot: number])[];
+  /**
+   * Processes that have started with a shorter log than their directory once had. Unlike the alarm, this outlasts the refill.
+   * Compatibility (0.7.0): a peer sends only the alarm.
+   */
+  readonly truncated?: readonly number[];
 }
 
 /** A limit of Infinity is omitted. */
@@ -80,6 +85,7 @@ function isReport(value: unknown): value is Report {
     every("stalls", (stall) => hasTypes(stall, ["number", "number"])) &&
     every("pairs", (pair) => hasTypes(pair, ["number", "number"])) &&
     every("leads", (group) => typeof group === "number") &&
+    (value["truncated"] === undefined || every("truncated", (process) => typeof process === "number")) &&
     every("rolledBack", (pair) => hasTypes(pair, ["number", "number"]))
   );
 }

@@ -18,7 +18,7 @@ import { featureLevels } from "../../wire/mod.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { DiskFiles } from "../world/disk.ts";
 import type { Host } from "../world/host.ts";
-import { storedLogsOf } from "../world/stored_logs.ts";
+import { noteLosses, storedLogsOf } from "../world/stored_logs.ts";
 import { requestTransfer } from "./director.ts";
 import { surveySpace } from "./survey.ts";
 
@@ -40,6 +40,7 @@ interface RepairedSpace {
  */
 export function repairDisk(cluster: Cluster, host: Host, bootMin: number): boolean {
   const files = host.disk.copyFiles();
+  noteLosses(files.log, files.notes, host.id);
   const first = repairSpace(cluster, { id: host.id, files, group: 0 });
   if (first === "refused" || first?.plan.kind !== "copy") return false;
   const source = cluster.host(first.plan.from).node;

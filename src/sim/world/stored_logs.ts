@@ -4,6 +4,7 @@ import {
   type AcknowledgementStore,
   checkLog,
   type MemoryContents,
+  missingLogs,
   type NotedGroup,
   notesAfterLosses,
   storeNotes,
@@ -35,5 +36,6 @@ export function storedLogsOf(
 export function noteLosses(contents: MemoryContents, notes: AcknowledgementStore, id: NodeId): void {
   const logs = storedLogsOf(contents, notes);
   const partners = new Map(logs.map(({ group, members }) => [group, partnerOf(members, id)]));
-  storeNotes(notes, notesAfterLosses(logs, { id, partnerInLog: (group) => partners.get(group) ?? null }));
+  const all = [...logs, ...missingLogs(notes, contents.groups.keys())];
+  storeNotes(notes, notesAfterLosses(all, { partnerInLog: (group) => partners.get(group) ?? null }));
 }

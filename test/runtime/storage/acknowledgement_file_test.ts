@@ -6,7 +6,7 @@ import { join } from "node:path";
 import {
   AcknowledgementFile,
   acknowledgementFile,
-  isCopiedAcknowledgement,
+  notesIn,
   readAcknowledgement,
 } from "../../../src/storage/acknowledgement_file.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
@@ -18,10 +18,11 @@ const current = {
   floor: null,
   termMin: 0,
 };
+const discarded = { ...current, mayLackLog: true };
 const floor = { index: 11, term: Infinity, partner: 2, lostIndex: 12 };
 const waiting = { hardState: { term: 3, vote: 1 }, last: { index: 9, term: 2 }, partner: 2, floor, termMin: 4 };
 
-/** The slot of `waiting` in another file, without its trailing zeros. */
+/** The slot of `waiting` as 0.7.0 wrote it, without its trailing zeros. */
 const sample =
   "QAgAAAAAAAA/8AAAAAAAAEAiAAAAAAAAQAAAAAAAAABAAAAAAAAAAEAQAAAAAAAAP/AAAAAAAABAJgAAAAAAAH/wAAAAAAAAQCgAAAAAAABAyByAAAAAAMlEefI=";
 
@@ -33,16 +34,18 @@ test("each group has one slot, and a corrupt or foreign slot is no note", () =>
     file.write(2, waiting);
     file.write(0, waiting);
     file.write(2, current);
+    file.write(3, discarded);
     await new Promise((resolve) => file.sync(resolve));
     file.close();
-    expect(notesOf("owner")).toEqual([waiting, null, current, null]);
+    expect(notesOf("owner")).toEqual([waiting, null, current, discarded]);
     expect(notesOf("other")).toEqual([null, null, null, null]);
     const bytes = Buffer.from(readFileSync(path));
-    expect([bytes.length, isCopiedAcknowledgement(directory, "owner", 0)]).toEqual([3 * 128, false]);
+    expect([bytes.length, notesIn(directory, "owner").groups()]).toEqual([4 * 128, [0, 2, 3]]);
+    expect(bytes.subarray(0, 80)).toEqual(Buffer.from(sample, "base64").subarray(0, 80));
     bytes.set(Buffer.from(sample, "base64"));
     writeFileSync(path, bytes);
-    expect([notesOf("owner")[0], isCopiedAcknowledgement(directory, "owner", 0)]).toEqual([waiting, true]);
+    expect(notesOf("owner")[0]).toEqual({ ...waiting, mayLackLog: true });
     bytes[17] ^= 1;
     writeFileSync(path, bytes);
-    expect(notesOf("owner")).toEqual([null, null, current, null]);
+    expect(notesOf("owner")).toEqual([null, null, current, discarded]);
   }));
