@@ -4,6 +4,7 @@ import type { GroupId } from "../raft/mod.ts";
 import {
   type CommandLimits,
   floorLevel,
+  supportedLevel,
   validationFailure,
   type ValidationFailure,
   validateCommands,
@@ -34,9 +35,10 @@ export class Validator {
   check(request: ServiceRequest): ValidationFailure | null {
     const { kind, body, count, group, isFromLeader, hops, hasOwnLimits, caller = anonymousCaller } = request;
     if (isFromLeader === true) return null; // checked when it is proposed
-    const level = Math.max(floorLevel, this.node.view(groupZero).level);
-    // A forwarded request was checked against the limits of its protocol by the first node.
+    // The first node has checked a forwarded request against the limits of its protocol, and against the cluster's level.
+    // This node may not have applied that level yet.
     const isForwarded = hops > 0 && (caller.user === null || caller.isForwarded);
+    const level = isForwarded ? supportedLevel : Math.max(floorLevel, this.node.view(groupZero).level);
     const sizes = hasOwnLimits === true || isForwarded || request.hasLargeValue === true ? "ceilings" : "native";
     const check =
       kind === "write" ? validateCommands(body, this.commandLimits(group, sizes, level)) : validateQueries(body, level);
