@@ -1,14 +1,15 @@
 /**
  * The fault `levels`: a cluster below the floor level is upgraded under writes and power cuts, and must rise to the floor
- * by itself (U9). It has a cluster of its own, because every other cluster is founded at the level of this build.
+ * by itself, but no further until the operator asks (U9). It has a cluster of its own, because every other cluster is founded at the level of this build.
  */
 import type { Random } from "../../lib/random.ts";
 import { mark } from "../../lib/simulation.ts";
-import { defaultSpace, featureLevels, floorLevel } from "../../wire/mod.ts";
+import { defaultSpace, featureLevels, floorLevel, supportedLevel } from "../../wire/mod.ts";
 import type { Plan } from "../run/plan.ts";
 import { between, happens, pick, sample, streamOf } from "../run/random_draws.ts";
 import { check } from "../run/violation.ts";
 import type { Host } from "../world/host.ts";
+import { plainRoute } from "./calls/admin_calls.ts";
 import { makeCall, plainCall } from "./clients/caller.ts";
 import { Session } from "./clients/session.ts";
 import { awaitOneLeader } from "./strandings.ts";
@@ -52,7 +53,25 @@ export async function upgradeCluster(cluster: WholeCluster): Promise<void> {
     cluster.resume(absent);
     await awaitFloor(cluster, hosts);
   }
+  check(cluster.groups.of(0).level === floorLevel, "U9", () => "the level has risen above the floor by itself");
+  await raiseToNewest(cluster, random);
   await stopWriting();
+}
+
+/** The operator repeats the request until it succeeds, while nodes crash. */
+async function raiseToNewest(cluster: WholeCluster, random: Random): Promise<void> {
+  const session = new Session(cluster, "operator", { user: null, space: defaultSpace, timeoutMs: 1000 });
+  const isDone = (): boolean => cluster.hosts.every(({ node }) => node?.view(0).level === supportedLevel);
+  const ask = async (): Promise<void> => {
+    for (let attempt = 0; !isDone(); attempt++) {
+      const victim = pick(random, cluster.hosts);
+      if (attempt < 3 && victim.isUp && happens(random, 0.3)) victim.crash();
+      await makeCall(session, (draw) => plainRoute(draw, "POST /v1/level", { body: { level: supportedLevel } }));
+      await cluster.sleep(between(random, 0, 500));
+    }
+  };
+  cluster.spawn(ask());
+  await cluster.eventually(isDone, "U9", () => "the cluster has not reached the newest level");
 }
 
 /** A node of this build must end beside nodes below the floor, and leave the cluster as it was. */
