@@ -139,6 +139,21 @@ test.skipIf(obstacle !== null)(
     await first.ok(`${old} context import ada.json --name ada`);
     expect(await first.ok(`${old} kv get kept --space team --context ada`)).toBe("yes");
     await first.ok(`${old} cluster status --check`);
+
+    // The level of this build waits for the operator, who can raise it only after the last node.
+    for (const host of hosts) {
+      await first.run("proa cluster upgrade --yes");
+      expect(JSON.parse(await first.ok("proa node status --json")).level.agreed).toBe(floorLevel);
+      await host.kill("SIGTERM");
+      await host.start("proa node start --existing");
+      await first.ok(`proa wait ready -e ${host.service}`);
+    }
+    const refusal = await first.run("proa space rm team --yes");
+    expect(refusal.stderr).toContain("proa cluster upgrade");
+    const last = JSON.parse(await first.ok("proa kv put --space team last 1 --json")).revision;
+    await first.ok("proa cluster upgrade --yes");
+    await first.ok(`${old} space rm team --yes && ${old} space create team`);
+    expect(JSON.parse(await first.ok(`${old} kv put --space team next 1 --json`)).revision).toBeGreaterThan(last);
   }),
 );
 
