@@ -195,6 +195,10 @@ export const status = z.object({
       awaited: ids.describe("the voters that must run before a leader can refill the node, and that do not respond"),
       is_only_voter: z.boolean(),
       lost_index: number.describe("the last entry that the node is known to have stored; 0 if that is unknown"),
+      is_accepted: z
+        .literal(true)
+        .optional()
+        .describe("the loss was accepted, and the node votes for the newest log among the nodes that respond"),
     })
     .optional()
     .describe("the node may have lost acknowledged writes, and does not vote until a leader has refilled it"),

@@ -46,6 +46,8 @@ export interface GroupOptions {
   readonly group: GroupId;
   readonly directory: DirectoryNumber;
   readonly limits: ReplicaLimits;
+  /** The members of the cluster, of which the group may have only some; null while this node cannot know them. */
+  readonly clusterNodes?: () => readonly number[] | null;
 }
 
 export interface GroupPorts<M extends ReplicatedMachine> {

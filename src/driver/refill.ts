@@ -6,5 +6,6 @@ import { awaitedVoters, type RaftState } from "../raft/mod.ts";
 export function refillWaitOf(raft: Readonly<RaftState>): NonNullable<Json<"status">["refill"]> | null {
   const { floor, id } = raft;
   if (floor === null || raft.isRemoved) return null;
-  return { awaited: awaitedVoters(raft), is_only_voter: floor.partner === id, lost_index: floor.lostIndex };
+  const wait = { awaited: awaitedVoters(raft), is_only_voter: floor.partner === id, lost_index: floor.lostIndex };
+  return floor.epoch === undefined ? wait : { ...wait, is_accepted: true };
 }

@@ -22,6 +22,7 @@ export function stepFollower(
   assert(follower.leader === null || follower.leader === message.from, "two leaders in one term");
   if (follower.leader === null) state.emit({ kind: "leader-followed", facts: { leader: message.from } });
   follower.leader = message.from;
+  state.isInvited = false;
   if (message.kind === "Heartbeat") state.leasedUntil = Math.max(state.leasedUntil, state.now + message.leaseMs);
   state.onLeaderContact(message.from);
   switch (message.kind) {

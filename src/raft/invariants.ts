@@ -47,7 +47,11 @@ export function checkState(state: Readonly<RaftState>): void {
   const snapshotIndex = state.snapshot?.index ?? 0;
   assertRule(log.firstIndex <= snapshotIndex + 1, "S1", "a compacted entry is in no snapshot");
   assertRule(snapshotIndex <= log.appliedIndex, "S1", "a snapshot of what is not applied");
-  assertRule(state.floor === null || role.kind === "follower", "P18", "a node below its floor campaigns or leads");
+  assertRule(
+    state.reachesFloor(log.last) || role.kind === "follower",
+    "P18",
+    "a node below its floor campaigns or leads",
+  );
   if (role.kind === "candidate") assert(state.vote === state.id, "a candidate has not voted for itself");
   if (role.kind !== "leader") return;
   assert(state.vote === state.id, "a leader has not voted for itself");

@@ -184,6 +184,19 @@ export interface DirectoryRefused extends Envelope {
   readonly refused: DirectoryNumber;
 }
 
+/** Sent by a node whose loss was accepted, in any term (rule P19). Only at feature level 10 and above. */
+export interface RequestLogEnd extends Envelope {
+  readonly kind: "RequestLogEnd";
+  /** Whether the receiver has the newest log, and so may campaign even as a learner. */
+  readonly invites: boolean;
+}
+
+/** The response to {@link RequestLogEnd}. */
+export interface LogEnd extends Envelope {
+  readonly kind: "LogEnd";
+  readonly lastLog: EntryId;
+}
+
 /**
  * A node-level heartbeat that covers all of the node's quiescent groups. Exchanged between drivers; it has no group and
  * no term. Sent only if there are spaces other than `default`.
@@ -231,6 +244,8 @@ export type Message =
   | TimeoutNow
   | Removed
   | DirectoryRefused
+  | RequestLogEnd
+  | LogEnd
   | Pulse;
 
 export type MessageKind = Message["kind"];

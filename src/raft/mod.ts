@@ -23,7 +23,7 @@
  * | snapshot transfer (§7): the sender, the receiver | `send_snapshot.ts`, `chunk_window.ts`, `install_snapshot.ts` |
  * | membership changes (thesis §4) | `membership.ts`, `membership_change.ts`, `membership_history.ts`, `membership_events.ts` |
  * | binding of voters to data directories | `directories.ts` |
- * | nodes that may have forgotten entries or votes | `commit_floor.ts` |
+ * | nodes that may have forgotten entries or votes | `commit_floor.ts`, `log_comparison.ts` |
  * | replicas with corrupt values or entries | `repair.ts` |
  * | reads without the log (thesis §6.4) | `read_index.ts`, `read_rounds.ts`, `lease.ts` |
  * | leadership transfer (thesis §3.10) | `leadership_transfer.ts` |
@@ -56,8 +56,9 @@
  * - **Repair**: a replica with a corrupt value or entry that it cannot replace keeps voting and acknowledging, but stops
  *   applying until the leader has sent it a snapshot. A corrupt leader first hands its leadership over.
  * - **Forgetting**: the paper assumes that a disk keeps what it has confirmed. A node with evidence that it may have lost
- *   writes neither campaigns nor votes for a log that may lack them, until a leader has refilled it.
- * - A learner receives the log and never campaigns. Nothing here reads a wall clock.
+ *   writes neither campaigns nor votes for a log that may lack them, until a leader has refilled it. If the
+ *   operator accepts the loss, the newest log among the nodes that respond wins the election.
+ * - A learner receives the log, and campaigns only in that case. Nothing here reads a wall clock.
  */
 export * from "./types.ts";
 export * from "./message.ts";
@@ -78,6 +79,7 @@ export type { RaftState } from "./state.ts";
 export { checkState, checkStep, summarizeState, type StateSummary } from "./invariants.ts";
 export { awaitedVoters, partnerOf, unknownFloor } from "./commit_floor.ts";
 export { epochOf, nextEpoch } from "./epoch.ts";
+export { emptyLogEnd } from "./log_comparison.ts";
 export { isUpToDate } from "./log_order.ts";
 export { majority } from "./quorum.ts";
 export { expectsHealthyLeader, isRepairable, isSnapshotWanted } from "./repair.ts";

@@ -56,5 +56,7 @@ export interface RaftOptions extends AdaptiveTimeoutOptions {
    * for a transfer that has begun, so it is aborted if the follower falls silent. Default: transfers begin at once.
    */
   readonly takeTransferSlot?: (to: NodeId, bytes: number) => boolean;
+  /** The members of the cluster, of which the group may have only some; null while this node cannot know them. */
+  readonly clusterNodes?: () => readonly NodeId[] | null;
   readonly codec: MembershipCodec;
 }

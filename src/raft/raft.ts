@@ -5,7 +5,14 @@
 import type { EventContent } from "../events/mod.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import type { Random } from "../lib/random.ts";
-import { partnerOf, probeVoters, raiseFloor, updateFloor } from "./commit_floor.ts";
+import {
+  awaitsConfirmation,
+  onLeaderConfirmed,
+  partnerOf,
+  probeVoters,
+  raiseFloor,
+  updateFloor,
+} from "./commit_floor.ts";
 import { committedInTerm, maybeCommit } from "./commitment.ts";
 import { isDirectoryRejected, recordRejection, rejectWrongDirectory } from "./directories.ts";
 import { onVoteDurable, stepCandidate, stepPreCandidate, tickCandidate } from "./election.ts";
@@ -14,6 +21,14 @@ import { canInstall, install, rejectInstall } from "./install_snapshot.ts";
 import { flushLeader, leaderDeadline, tickLeader } from "./leader.ts";
 import { startTransfer, stepTimeoutNow } from "./leadership_transfer.ts";
 import { neededIndex, restoreSnapshot, takeCompaction, takeSnapshot } from "./log_compaction.ts";
+import {
+  isComparing,
+  onPeerHeard,
+  stepLogEnd,
+  stepRequestLogEnd,
+  tickComparison,
+  withOnlyVoter,
+} from "./log_comparison.ts";
 import { Log } from "./log.ts";
 import { changeMembership, planMembership } from "./membership_change.ts";
 import type { MembershipTarget } from "./membership.ts";
@@ -56,7 +71,7 @@ export class Raft {
     const { hardState, boot } = restored;
     assert(boot > 0, "the boot count is not positive");
     const role = newFollower();
-    this.state = new RaftState(options, new Log(restored, log, options), boot, random, {
+    this.state = new RaftState(options, new Log(withOnlyVoter(restored, options.id), log, options), boot, random, {
       hardState,
       role,
       now,
@@ -65,6 +80,7 @@ export class Raft {
     const { floor = null, termMin = 0 } = restored;
     if (hardState.term < termMin) this.state.enterTerm(termMin);
     this.state.floor = floor;
+    this.state.comparison.requestAt = now;
     updateFloor(this.state);
     // Each write names the partner, but an idle group makes no write.
     if (restored.lacksPartner === true && partnerOf(this.state.membership, options.id) !== null)
@@ -79,9 +95,14 @@ export class Raft {
     assert(message.to === this.state.id && message.group === this.state.options.group, "a message for another node");
     if (shouldWake(message)) wake(this.state);
     if (this.stepInAnyTerm(message)) return;
-    if (this.state.floor !== null) this.state.heardAt.set(message.from, now);
+    if (this.state.floor !== null) {
+      onPeerHeard(this.state, message);
+      this.state.heardAt.set(message.from, now);
+    }
     if (message.term > this.state.term && !this.enterTermOf(message)) return;
-    if (message.term < this.state.term) this.respondToStaleTerm(message);
+    if (message.kind === "RequestLogEnd") stepRequestLogEnd(this.state, message);
+    else if (message.kind === "LogEnd") stepLogEnd(this.state, message);
+    else if (message.term < this.state.term) this.respondToStaleTerm(message);
     else this.stepInTerm(message);
   }
 
@@ -196,7 +217,9 @@ export class Raft {
         return;
       case "Removed":
       case "DirectoryRefused":
-        return; // handled by stepInAnyTerm
+      case "RequestLogEnd":
+      case "LogEnd":
+        return; // handled in any term
       case "Copy":
       case "Propose":
       case "HealthReport":
@@ -219,6 +242,7 @@ export class Raft {
   /** Advances time. Call no later than {@link deadline}; early or repeated calls are harmless. */
   tick(now: Millis): void {
     this.advance(now);
+    tickComparison(this.state);
     handleDeferredPreVotes(this.state);
     const { role } = this.state;
     switch (role.kind) {
@@ -250,6 +274,7 @@ export class Raft {
     const deadline = Math.min(
       this.state.electionDeadline,
       preVotesWaiting.size === 0 ? Infinity : this.state.voteAllowedAt,
+      isComparing(this.state) ? this.state.comparison.requestAt : Infinity,
     );
     if (role.kind !== "follower") return deadline;
     return Math.min(deadline, role.readsInFlight.size === 0 ? Infinity : role.readsSentAt + options.heartbeatMs);

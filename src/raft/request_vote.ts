@@ -102,5 +102,5 @@ export function emitRejection(
 function hasCommittedEntries(state: RaftState, message: RequestVote | RequestPreVote): boolean {
   if (isPartner(state, message)) return true;
   const { lastLog } = message;
-  return isUpToDate(lastLog, state.log.last) && (state.floor === null || isUpToDate(lastLog, state.floor));
+  return isUpToDate(lastLog, state.log.last) && state.reachesFloor(lastLog);
 }

@@ -6,6 +6,7 @@ import { assert, unreachable } from "../lib/assert.ts";
 import type { EventContent, EventData } from "../events/mod.ts";
 import type { Random } from "../lib/random.ts";
 import type { Log } from "./log.ts";
+import { isUpToDate } from "./log_order.ts";
 import { directoryOf, isVoter } from "./membership.ts";
 import type { InstallSnapshot, Message, RequestPreVote } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
@@ -15,6 +16,7 @@ import type { RoleState } from "./roles.ts";
 import type {
   CommitFloor,
   DirectoryNumber,
+  EntryId,
   GroupId,
   HardState,
   Index,
@@ -78,6 +80,16 @@ export class RaftState {
   readonly leaderCommit: { term: Term; index: Index } = { term: 0, index: 0 };
   /** When each peer last sent a message. Kept only while there is a floor. */
   readonly heardAt = new Map<NodeId, Millis>();
+  /** What the other nodes have said of their logs, after an accepted loss. See src/raft/log_comparison.ts. */
+  readonly comparison = {
+    requestAt: 0,
+    logEnds: new Map<NodeId, EntryId>(),
+    /** How often each node without a log end was asked. */
+    unanswered: new Map<NodeId, number>(),
+    isComplete: false,
+  };
+  /** Whether a node whose loss was accepted needs this node's log. Lasts until there is a leader. */
+  isInvited = false;
   /** Whether the beginning of the log or the snapshot changed since the last write to storage. */
   compactionDue = false;
   /** Numbers the writes handed to storage. */
@@ -157,14 +169,21 @@ export class RaftState {
   }
 
   /**
-   * Whether this node may campaign (rules E8 and P18). Until its removal is known to be committed, it may be the only node that
-   * can commit it. In that case it does not count its own vote (thesis §4.2.2).
+   * Whether this node may campaign (rules E8, P18 and P19). Until its removal is known to be committed, it may be the only
+   * node that can commit it. In that case it does not count its own vote (thesis §4.2.2).
    */
   get mayCampaign(): boolean {
-    if (this.isRemoved || this.hasWrongDirectory || this.floor !== null) return false;
+    if (this.isRemoved || this.hasWrongDirectory || !this.reachesFloor(this.log.last)) return false;
+    if (this.isInvited && this.membership.voters.length > 0) return true;
     return (
       this.isVoter || this.log.memberships.since(this.log.commitIndex).some((members) => isVoter(members, this.id))
     );
+  }
+
+  /** Whether the floor allows a leader whose log ends with `last` (rules P18 and P19). */
+  reachesFloor(last: EntryId): boolean {
+    const { floor, comparison } = this;
+    return floor === null || (isUpToDate(last, floor) && (floor.epoch === undefined || comparison.isComplete));
   }
 
   /** Whether this node knows that it was permanently removed. */
@@ -245,6 +264,12 @@ export class RaftState {
     this.hardStateSeq = null;
     // An earlier leader's entries may be overwritten before they are durable, so drop their acknowledgements (rule P2).
     this.heldMessages = this.heldMessages.filter((message) => message.kind !== "AppendEntriesResponse");
+  }
+
+  /** Storage gets the floor with the next write. */
+  setFloor(floor: CommitFloor | null): void {
+    this.floor = floor;
+    this.isFloorDue = true;
   }
 
   /** Casts this term's only vote (rule P4). */
@@ -333,6 +358,8 @@ export class RaftState {
     switch (message.kind) {
       case "RequestVote":
       case "RequestVoteResponse":
+      case "RequestLogEnd":
+      case "LogEnd":
         this.heldMessages.push(message);
         return;
       case "AppendEntriesResponse":

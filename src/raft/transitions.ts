@@ -119,6 +119,9 @@ export function becomeLeader(state: RaftState): void {
   state.role = leader;
   state.busyAt = -Infinity; // no requests yet, so the group may quiesce once its members are caught up
   state.preVotesWaiting.clear();
+  state.isInvited = false;
+  // Only a floor that the operator has lowered lets a node win. The leader's log is complete by definition.
+  if (state.floor !== null) state.setFloor(null);
   appendEntry(state, "noop", noPayload);
   state.emit({ kind: "noop-appended", facts: { index: state.log.lastIndex } });
 }

@@ -98,6 +98,11 @@ export interface CommitFloor {
   readonly partner: NodeId | null;
   /** The last entry that the node is known to have stored, for the operator; 0 if that is unknown. */
   readonly lostIndex: Index;
+  /**
+   * Set once the operator has accepted the loss. `index` and `term` are then the end of the newest log that the node has
+   * found, and the floor lasts until its own log has an entry of this term or a later one. See src/raft/log_comparison.ts.
+   */
+  readonly epoch?: Term;
 }
 
 /** The state that storage recovered when it was opened. */

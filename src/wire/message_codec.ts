@@ -105,6 +105,8 @@ const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { k
   HealthReport: withPayload(17),
   Propose: withPayload(18),
   Copy: withPayload(19),
+  RequestLogEnd: withParts(20, { invites: flag }),
+  LogEnd: withParts(21, { lastLog: entryId }),
 };
 
 const kindByNumber: MessageKind[] = [];

@@ -46,6 +46,8 @@ const released: Record<MessageKind, readonly [object, string]> = {
   Pulse: [{ boot: 3 }, "10 93090803"],
   HealthReport: [{ payload }, "11 930908cea505df1b"],
   Propose: [{ payload }, "12 930908cea505df1b"],
+  RequestLogEnd: [{ invites: true }, "14 930908c3"],
+  LogEnd: [{ lastLog: id }, "15 9409080701"],
 };
 
 test("every message has its released number and head", () => {

@@ -150,5 +150,7 @@ export function sampleMessages({ from, to }: { readonly from: number; readonly t
     { kind: "TimeoutNow", ...route, term: 8 },
     { kind: "Removed", ...route, term: 8 },
     { kind: "DirectoryRefused", ...route, term: 8, refused: largest },
+    { kind: "RequestLogEnd", ...route, term: 8, invites: true },
+    { kind: "LogEnd", ...route, term: 8, lastLog: { index: largest, term: 7 } },
   ];
 }

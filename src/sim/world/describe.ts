@@ -56,6 +56,10 @@ function detail(message: Message): string {
       return "";
     case "DirectoryRefused":
       return ` ${message.refused}`;
+    case "RequestLogEnd":
+      return message.invites ? " with an invitation" : "";
+    case "LogEnd":
+      return ` ${entryName(message.lastLog)}`;
     case "Copy":
     case "Propose":
     case "HealthReport":

@@ -22,6 +22,7 @@ import type { Logger } from "../../lib/logger.ts";
 import type { Spaces } from "../mod.ts";
 import {
   type CommitFloor,
+  emptyLogEnd,
   type GroupId,
   type Index,
   type Membership,
@@ -156,6 +157,8 @@ export class HostedGroups {
     const { group } = message;
     const hosted = group === groupZero ? this.zero : this.groups.get(group);
     if (hosted !== undefined) return hosted;
+    if (message.kind === "RequestLogEnd")
+      this.ports.transport.send([emptyLogEnd(message, this.config.directoryNumber)]);
     if (!this.mayReconcile || this.directory.byId(group) === null) return null;
     // One of two voters cannot become leader without the vote of the replica that this node has lost.
     if (!isFromLeader(message) && this.ports.storage.hasLostGroup?.(group) !== true) return null;
@@ -336,8 +339,12 @@ export class HostedGroups {
             return nameOf();
           },
         });
+    const clusterNodes = (): readonly NodeId[] | null => {
+      const { floor, membership } = this.zero.group.raft.view;
+      return isZero || floor === null ? membersOf(membership) : null;
+    };
     const group = new Group(
-      { id: config.id, group: id, directory: config.directoryNumber, limits: config.limits },
+      { id: config.id, group: id, directory: config.directoryNumber, limits: config.limits, clusterNodes },
       {
         restored,
         log: storage.reader(id, () => ports.wake(hosted)),
