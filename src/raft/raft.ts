@@ -99,6 +99,8 @@ export class Raft {
       onPeerHeard(this.state, message);
       this.state.heardAt.set(message.from, now);
     }
+    if (isFromLeader(message) && message.term >= this.state.term && awaitsConfirmation(this.state, message.from))
+      return;
     if (message.term > this.state.term && !this.enterTermOf(message)) return;
     if (message.kind === "RequestLogEnd") stepRequestLogEnd(this.state, message);
     else if (message.kind === "LogEnd") stepLogEnd(this.state, message);
@@ -210,6 +212,7 @@ export class Raft {
         if (role.kind === "leader") stepReadIndex(state, role, message);
         return;
       case "ReadIndexResponse":
+        onLeaderConfirmed(state, message);
         if (role.kind === "follower") stepReadIndexResponse(state, role, message);
         return;
       case "TimeoutNow":

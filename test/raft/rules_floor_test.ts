@@ -1,4 +1,4 @@
-/** Rule P18 in the core: what a node does while its log is below its floor. */
+/** Rules P18 and P19 in the core: what a node does while its log is below its floor. */
 import { expect, test } from "bun:test";
 import { awaitedVoters, newMembership, partnerOf } from "../../src/raft/mod.ts";
 import { append, Solo } from "./solo.ts";
@@ -112,8 +112,108 @@ test("P18 a leader steps down for an unknown floor, which the commit index of th
   solo.lead();
   solo.input((raft) => raft.raiseFloor(unknownFloor, solo.now));
   expect(solo.raft.view.role.kind).toBe("follower");
-  solo.step(append(solo.from(2, 2), { previous: { index: 6, term: 2 }, commitIndex: 6 }));
+  confirm(solo, 2, { term: 2, index: 6 });
   solo.tick(5000);
   expect(grants(solo, 3, 5, 2)).toEqual([false, false]);
   expect(grants(solo, 3, 6, 2)).toEqual([true, true]);
+});
+
+/** Node `from` leads `term`, and confirms that without the node. */
+function confirm(solo: Solo, from: number, { term, index }): void {
+  const [{ request, boot }] = solo.answers(append(solo.from(from, term), { previous: { index, term } }));
+  solo.step({ kind: "ReadIndexResponse", ...solo.from(from, term), request, boot, index, lease: false });
+}
+
+test("P18 a node with an unknown floor acknowledges only its partner, or a leader that the others have confirmed", () => {
+  const kinds = (solo: Solo) =>
+    solo.answers(append(solo.from(2, 4), { previous: { index: 3, term: 2 }, terms: [4] })).map(({ kind }) => kind);
+  expect(kinds(forgetful({ ...unknownFloor, partner: 2 }, { voters: 2 }))).toEqual(["AppendEntriesResponse"]);
+  const solo = forgetful(unknownFloor);
+  expect([kinds(solo), solo.terms]).toEqual([["ReadIndex"], [1, 2, 2]]);
+  confirm(solo, 2, { term: 4, index: 4 });
+  expect([kinds(solo), solo.raft.view.floor]).toEqual([["AppendEntriesResponse"], null]);
+});
+
+const epoch = 2e15;
+
+test("P18 the leader of a later epoch need not have the commits that a node with an unknown floor knows of", () => {
+  const floorAfter = (term: number) => {
+    const solo = forgetful({ ...unknownFloor, index: 50 });
+    confirm(solo, 2, { term, index: 4 });
+    return solo.raft.view.floor.index;
+  };
+  expect([floorAfter(4), floorAfter(epoch)]).toEqual([50, 4]);
+});
+
+/** The operator has given up what follows the node's own log. */
+function accepted(floor = {}, options = {}): Solo {
+  const lowered = { index: 3, term: 2, partner: null, lostIndex: 9, epoch, ...floor };
+  return new Solo({ terms: [1, 2, 2], forgotten: { floor: lowered, termMin: epoch + 1 }, ...options });
+}
+
+function reportLog(solo: Solo, from: number, index: number): void {
+  solo.step({ kind: "LogEnd", ...solo.from(from, 2), lastLog: { index, term: 2 } });
+}
+
+/** Lets more time pass than a silent node gets. The `running` nodes report the given ends of their logs. */
+function compare(solo: Solo, running: Record<number, number>): void {
+  for (let round = 0; round < 12; round++) {
+    solo.tick(solo.raft.view.options.electionTimeoutMs / 2);
+    for (const [from, index] of Object.entries(running)) reportLog(solo, Number(from), index);
+  }
+}
+
+test("P19 after an accepted loss, a node votes once every node has responded, and only for the newest log", () => {
+  const solo = accepted();
+  solo.tick(1500);
+  reportLog(solo, 2, 4);
+  expect(grants(solo, 2, 4, 2)).toEqual([false, false]);
+  reportLog(solo, 3, 6);
+  expect([solo.raft.view.mayCampaign, grants(solo, 2, 5, 2)]).toEqual([false, [false, false]]);
+  expect(grants(solo, 3, 6, 2)).toEqual([true, true]);
+});
+
+test("P19 a node does without a silent node, but waits again when another node returns", () => {
+  const solo = accepted();
+  compare(solo, {});
+  expect(solo.raft.view.mayCampaign).toBe(true);
+  reportLog(solo, 2, 3);
+  expect([solo.raft.view.role.kind, solo.raft.view.mayCampaign]).toEqual(["follower", false]);
+  compare(solo, { 2: 3 });
+  expect(solo.raft.view.mayCampaign).toBe(true);
+});
+
+test("P19 a node keeps waiting for a log that it has seen, also for that of a node that has failed since", () => {
+  const solo = accepted();
+  reportLog(solo, 3, 6);
+  compare(solo, { 2: 3 });
+  expect([solo.raft.view.mayCampaign, awaitedVoters(solo.raft.view)]).toEqual([false, [3]]);
+});
+
+test("P19 the only voter leads at once, unless its log is from before other voters joined that are silent", () => {
+  const membership = newMembership({ voters: [1], learners: [2] });
+  const mayCampaign = (partner: number | null, running: Record<number, number>) => {
+    const solo = accepted({ partner }, { membership });
+    compare(solo, running);
+    return solo.raft.view.mayCampaign;
+  };
+  expect([mayCampaign(1, {}), mayCampaign(null, {}), mayCampaign(null, { 2: 3 })]).toEqual([true, false, true]);
+});
+
+test("P19 a learner with the newest log is invited, and campaigns", () => {
+  const voter = accepted({ partner: 1 }, { membership: newMembership({ voters: [1], learners: [2, 3] }) });
+  compare(voter, { 2: 5, 3: 6 });
+  expect(new Set(voter.take().flatMap(({ to, invites }) => (invites ? to : [])))).toEqual(new Set([3]));
+  const learner = new Solo({ membership: newMembership({ voters: [2], learners: [1] }), terms: [1] });
+  learner.step({ kind: "RequestLogEnd", ...learner.from(2, epoch), invites: true });
+  learner.tick(5000);
+  expect(learner.take().at(-1)).toMatchObject({ kind: "RequestPreVote", term: epoch + 1 });
+});
+
+test("P19 the lowered floor lasts until the log has an entry of the epoch", () => {
+  const solo = accepted();
+  solo.step(append(solo.from(2, epoch + 2), { previous: { index: 3, term: 2 }, terms: [2] }));
+  expect(solo.raft.view.floor).not.toBeNull();
+  solo.step(append(solo.from(2, epoch + 2), { previous: { index: 4, term: 2 }, terms: [epoch + 2] }));
+  expect(solo.raft.view.floor).toBeNull();
 });
