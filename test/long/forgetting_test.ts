@@ -87,7 +87,7 @@ test("--accept-loss ends the wait for a voter that is gone, and names the writes
     await cluster.alarmsAre(2, []);
   }));
 
-test("the second voter refills a node whose log is truncated, while a space without one waits alone", () =>
+test("the second voter refills a node whose log is truncated, while every space without one waits", () =>
   withEmbedded({ nodes: 2, flags }, async (cluster) => {
     for (const space of ["idle", "solo"]) await cluster.exits(0, `space create ${space} --voters 2`);
     await cluster.client("idle").put("k", "intact");
@@ -99,16 +99,29 @@ test("the second voter refills a node whose log is truncated, while a space with
     await loseEnd(cluster, 2, "truncated");
     expect(await cluster.exits(7, "log verify n2")).toContain("the newest writes are missing");
     cluster.start(2);
-    await waitsFor(cluster, 2, "has no other voter that could refill it");
-    expect([await valueIn(cluster, "default"), await valueIn(cluster, "idle")]).toEqual([acknowledged, "intact"]);
-    await cluster.exits(3, "get --space solo k --timeout 1s");
+    await waitsFor(cluster, 2, "in spaces idle and solo, and has no other voter that could refill it");
+    expect(await valueIn(cluster, "default")).toBe(acknowledged);
+    await cluster.exits(3, "get --space idle k --timeout 1s");
     await cluster.kill(2);
+    expect(await cluster.exits(7, "log verify n2")).toMatch(/spaces idle and solo may lack[^]*--accept-loss --data/);
     const { waiting, truncated } = JSON.parse((await cluster.proa("node repair --data n2 --json")).stdout);
-    expect([waiting, truncated]).toEqual([["solo"], ["solo"]]);
-    expect(await cluster.exits(0, "node repair --accept-loss --data n2 --yes")).toStartWith("space solo loses");
+    expect([waiting, truncated]).toEqual([["idle", "solo"], ["solo"]]);
+    expect(await cluster.exits(0, "node repair --accept-loss --data n2 --yes")).toContain("space solo");
     cluster.start(2);
-    expect(await valueIn(cluster, "solo")).toBe("old");
+    expect([await valueIn(cluster, "solo"), await valueIn(cluster, "idle")]).toEqual(["old", "intact"]);
     await cluster.alarmsAre(1, []);
+  }));
+
+test("a repair before the start does not excuse a loss in another space", () =>
+  withEmbedded({ flags }, async (cluster) => {
+    await cluster.exits(0, "space create solo --voters 2");
+    await cluster.client("solo").put("k", "intact");
+    await cluster.restart(2);
+    await valueIn(cluster, "solo");
+    await cluster.client().put("k", acknowledged);
+    await cluster.caughtUp();
+    await loseEnd(cluster, 2, "truncated");
+    expect(JSON.parse((await cluster.proa("node repair --data n2 --json")).stdout).waiting).toEqual(["solo"]);
   }));
 
 test("a single node does not start with a corrupt last write, until that loss is accepted", () =>
@@ -137,15 +150,16 @@ test("an accepted loss does not cover a space that was lost as a whole, which it
     await waitsFor(cluster, 2, "in space solo (after revision 1), and has no other voter that could refill it");
   }));
 
-test("in the copy of a running single node, a new space may have the id of one that only its notes know", () =>
+test("the copy of a running single node needs its loss accepted, and may reuse the id of a space in its notes", () =>
   withEmbedded({ nodes: 1 }, async (cluster) => {
     await cluster.host.ok("cp -a n1 copy");
     await cluster.exits(0, "space create later");
     await cluster.client("later").put("k", "v");
     await cluster.kill(1);
     await cluster.host.ok("cp n1/raft.db-acknowledged n1/raft.db-committed copy && rm -r n1 && mv copy n1");
+    expect((await rejection(cluster.embed(1))).message).toContain("space default may lack acknowledged writes");
+    await cluster.exits(0, "node repair --accept-loss --data n1 --yes");
     await cluster.restart(1);
-    expect(cluster.log(1)).toContain("the newest writes are missing");
     await cluster.exits(0, "space create new");
     await cluster.exits(0, "put --space new k v --timeout 10s");
   }));
