@@ -5,7 +5,7 @@ import type { Entry, EntryId, GroupId, HardState, Membership } from "../raft/mod
 import { newestCommitted } from "./commit_note.ts";
 import { payloadRangeOf } from "./payload_reference.ts";
 import type { EntryRange } from "./repairable_log.ts";
-import type { LoadedLog } from "./storage.ts";
+import type { LoadedLog, NewGroup } from "./storage.ts";
 import type { Position } from "./write_rules.ts";
 
 /** What a store keeps for a group besides its entries. */
@@ -20,9 +20,14 @@ export interface GroupState {
 }
 
 /** The state of a group that a store has never seen. */
-export function newGroupState(group: GroupId, membership: Membership): GroupState {
+export function newGroupState({
+  group,
+  bootstrap: membership,
+  firstTerm: term = 0,
+  firstBoot = 1,
+}: NewGroup): GroupState {
   const start = { index: 0, term: 0 };
-  return { group, hardState: { term: 0, vote: null }, boot: 0, membership, compacted: start, snapshot: start };
+  return { group, hardState: { term, vote: null }, boot: firstBoot - 1, membership, compacted: start, snapshot: start };
 }
 
 /** What loading a group returns, and the position for its first write. `state` has the new boot count. */

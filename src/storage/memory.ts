@@ -108,7 +108,7 @@ export class MemoryStorage implements Storage, RepairableLog {
   }
 
   loadAll(groups: readonly NewGroup[]): readonly Restored[] {
-    return groups.map(({ group, bootstrap }) => this.load(group, bootstrap));
+    return groups.map((request) => this.open(request));
   }
 
   drop(groups: readonly GroupId[], at: Index, done: () => void): void {
@@ -123,11 +123,16 @@ export class MemoryStorage implements Storage, RepairableLog {
   }
 
   load(group: GroupId, bootstrap: Membership): Restored {
+    return this.open({ group, bootstrap });
+  }
+
+  private open(request: NewGroup): Restored {
+    const { group, bootstrap } = request;
     assert(this.usable, "this storage is closed or lost its power");
     assert(!this.accepted.has(group), "a group is loaded once");
     assertBootstrap(bootstrap);
     const disk = this.durable.get(group) ?? {
-      state: newGroupState(group, bootstrap),
+      state: newGroupState(request),
       entries: [],
       committed: null,
     };

@@ -183,10 +183,11 @@ export class SqliteStorage implements Storage {
   }
 
   /** The stored state of a group, with an incremented boot count that is not written yet. */
-  private find({ group, bootstrap }: NewGroup): { readonly loaded: LoadedGroup; readonly restored: Restored } {
+  private find(request: NewGroup): { readonly loaded: LoadedGroup; readonly restored: Restored } {
+    const { group, bootstrap } = request;
     assert(!this.groups.has(group), "a group is loaded once");
     assertBootstrap(bootstrap);
-    const { row, restored, position } = this.use("read", () => this.recover(group, bootstrap));
+    const { row, restored, position } = this.use("read", () => this.recover(request));
     const loaded: LoadedGroup = {
       group,
       boot: restored.boot,
@@ -392,9 +393,10 @@ export class SqliteStorage implements Storage {
   }
 
   /** Reads what is stored of a group and verifies all of it, one entry at a time. */
-  private recover(group: GroupId, bootstrap: Membership) {
+  private recover(request: NewGroup) {
+    const { group } = request;
     const stored = this.statements.selectGroup.get(group);
-    const row = stored === null ? { ...newGroupState(group, bootstrap), lastIndexMin: 0 } : decodeGroup(group, stored);
+    const row = stored === null ? { ...newGroupState(request), lastIndexMin: 0 } : decodeGroup(group, stored);
     const log = this.verified.get(group) ?? this.entries.verify(row);
     this.verified.delete(group);
     const note = this.statements.selectNote.get(rowKeyOf(group, log.last.index))?.["committed"];

@@ -2,13 +2,28 @@
  * The storage interface: one store for all groups of a node. Confirmed writes survive a power failure. A failed write
  * stops the process (rule P7), because retrying on a disk that has failed is unsafe.
  */
-import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
+import type {
+  CommitFloor,
+  Entry,
+  EntryId,
+  GroupId,
+  Index,
+  LogReader,
+  Membership,
+  Persist,
+  Restored,
+  Term,
+} from "../raft/mod.ts";
 import type { LogRepairs } from "./log_repairs.ts";
 
-/** A group to be opened, and its first configuration if the store has never seen it. */
+/** A group to be opened, and how it begins if the store has never seen it. */
 export interface NewGroup {
   readonly group: GroupId;
   readonly bootstrap: Membership;
+  /** Default: 0. */
+  readonly firstTerm?: Term;
+  /** Default: 1. */
+  readonly firstBoot?: number;
 }
 
 export interface LoadedLog extends Restored {
@@ -31,6 +46,16 @@ export interface Storage {
   hasLostGroup?(group: GroupId): boolean;
   /** No group from `first` on exists in the cluster. Their ids will be given to new groups, which have lost nothing. */
   forgetGroupsFrom?(first: GroupId): void;
+  /**
+   * Durably gives floors to the groups that have none, before it returns. A group that is not loaded gets its floor from
+   * {@link loadAll}. The caller raises the floor of a loaded group in its core as well.
+   */
+  noteFloors?(floors: ReadonlyMap<GroupId, CommitFloor>): void;
+  /**
+   * While `isHeld`, the end of a floor of the loaded `group` leaves a floor that every log reaches. The next {@link load}
+   * returns that floor, and so shows that the node has not finished with its loss.
+   */
+  holdFloor?(group: GroupId, isHeld: boolean): void;
   /**
    * Opens a group and durably increments its boot count. A new group is created with `bootstrap` as its first
    * configuration. Verifies every entry, and throws {@link CorruptError} with the first corrupt index.

@@ -247,3 +247,29 @@ test("P18 a loss gives every group a floor, also if the start is interrupted", (
   storeNotes({ write: (group) => calls.push(group), syncNow: () => calls.push("sync") }, found);
   expect(calls).toEqual([1, 2, "sync", 0, "sync"]);
 });
+
+const powerCut = ({ notes, disk }) => scene({ notes: notes.crash(() => 0), disk: disk.crash() });
+
+test("P18 a noted floor survives a power cut at once, and the writes in flight do not remove it", () => {
+  const running = scene();
+  running.write(elected);
+  running.log.noteFloors(new Map([0, 7].map((group) => [group, floor])));
+  expect(running.notes.crash(() => 0).read(0).floor).toEqual(floor);
+  running.settle();
+  const { log, loaded } = powerCut(running);
+  expect(loaded.floor).toEqual(floor);
+  const [missing] = log.loadAll([{ group: 7, bootstrap: threeVoters, firstTerm: 5, firstBoot: 3 }]);
+  expect(missing).toMatchObject({ floor, boot: 3, hardState: { term: 5, vote: null } });
+});
+
+test("P18 a held floor outlasts the refill until its release", () => {
+  const running = scene();
+  running.log.holdFloor(0, true);
+  running.write({ ...elected, floor });
+  running.write({ floor: null });
+  running.settle();
+  const restarted = powerCut(running);
+  expect(restarted.loaded.floor).toMatchObject({ index: 0, term: 0 });
+  restarted.log.holdFloor(0, false);
+  expect(restarted.notes.read(0).floor).toBeNull();
+});

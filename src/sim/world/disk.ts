@@ -227,7 +227,13 @@ export class SimDisk {
       onPersisted: () => undefined,
       storedGroups: () => memory.storedGroups(),
       load: (group, bootstrap) => this.verifyRestored(group, memory.load(group, bootstrap)),
-      loadAll: (groups) => groups.map(({ group, bootstrap }) => storage.load(group, bootstrap)),
+      loadAll: (groups) => {
+        const stored = new Set(memory.storedGroups().groups);
+        for (const { group, firstTerm: term = 0 } of groups.filter(({ group }) => !stored.has(group)))
+          for (const states of [this.durableState, this.accepted])
+            logStateOf(states, group).hardState = { term, vote: null };
+        return memory.loadAll(groups).map((restored, at) => this.verifyRestored(groups[at]?.group ?? 0, restored));
+      },
       drop: (groups, at, done) => {
         memory.drop(groups, at, done);
         const noWrites: readonly Persist[] = [];
