@@ -271,6 +271,16 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "src/raft/leader.ts", find: "wakeLearners(state, leader);", replace: "" },
     { file: "test/raft/rules_quiescence_test.ts", title: "a learner forgets a leader" },
   ),
+  regression(
+    "a leader quiesces without a member whose node runs",
+    { file: "src/store/groups/quiescent_groups.ts", find: "progress.isLost && !isLost(id)", replace: "false" },
+    { file: "test/store/groups/groups_test.ts", title: "a restarted learner finds a leader" },
+  ),
+  regression(
+    "a leader counts an agreement to quiesce from before a restart",
+    { file: "src/raft/raft.ts", find: "this.state.busyAt = this.state.now;", replace: "" },
+    { file: "test/store/groups/groups_test.ts", title: "restarts after it has agreed to quiesce" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

@@ -341,9 +341,10 @@ export class Raft {
     this.advance(now);
   }
 
-  /** Wakes this node if it is quiescent, because its group may have work. */
+  /** Ends quiescence, or withdraws its proposal, because the group may have work. */
   wake(now: Millis): void {
     this.advance(now);
+    this.state.busyAt = this.state.now;
     wake(this.state);
   }
 

@@ -26,23 +26,31 @@ export class QuiescentGroups {
     }
   }
 
-  /** A delayed heartbeat can quiesce a group after its leader was reported as lost, and no second report would follow. */
+  /**
+   * Wakes a group that has quiesced against the node's heartbeats, which report each change only once. A delayed heartbeat
+   * can quiesce a follower after its leader was lost. A leader gives up on a member that does not respond, although the node
+   * of that member may run, and be reachable or ready a moment later. A learner would never ask for that leader.
+   */
   wakeIfLeaderLost(hosted: HostedGroup): void {
     const { clock, wake, isLost } = this.ports;
     const { raft } = hosted.group;
-    const { quiescent, leader } = raft.view;
-    if (!quiescent || leader === null || !isLost(leader)) return;
-    raft.suspectLeader(clock.now());
+    const { quiescent, leader, role } = raft.view;
+    if (!quiescent || leader === null) return;
+    if (role.kind === "leader") {
+      if (!role.progress.entries().some(([id, progress]) => progress.isLost && !isLost(id))) return;
+      raft.wake(clock.now());
+    } else if (isLost(leader)) raft.suspectLeader(clock.now());
+    else return;
     wake(hosted);
   }
 
-  /** The peer may be missing entries of the groups that this node leads. */
+  /** The peer may lack entries of the groups that this node leads, and may have forgotten its agreement to quiesce. */
   onPeerReturned(peer: NodeId): void {
     const { clock, groups, wake } = this.ports;
     for (const hosted of groups.all) {
       const { raft } = hosted.group;
-      const { role, quiescent } = raft.view;
-      if (!quiescent || role.kind !== "leader" || !role.progress.has(peer)) continue;
+      const { role } = raft.view;
+      if (role.kind !== "leader" || !role.progress.has(peer)) continue;
       raft.wake(clock.now());
       wake(hosted);
     }

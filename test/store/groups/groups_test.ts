@@ -117,7 +117,7 @@ describe("a node with a floor in default lacks a space, as an old copy of its di
     expect(cluster.node(3).inspect(group).floor).toEqual(unknownFloor);
   });
 
-  test("the node wakes a leader that is no founder and has quiesced without it", () => {
+  test("a leader that is no founder reaches the node, however long the node has ignored it", () => {
     const cluster = new SpacesCluster({ nodes: 5 });
     const idleMs = 20 * cluster.limits.electionTimeoutMs;
     // A node without any space sends no heartbeats, so the leader would notice the first one as a return.
@@ -130,7 +130,7 @@ describe("a node with a floor in default lacks a space, as an old copy of its di
     cluster.start(3);
     cluster.node(3).raiseFloor(0, { ...unknownFloor, index: cluster.leader().inspect(0).log.lastIndex + 1 });
     cluster.advance(idleMs);
-    expect([cluster.leader(group).inspect(group).quiescent, cluster.node(3).hosts(group)]).toEqual([true, false]);
+    expect(cluster.node(3).hosts(group)).toBe(false);
     cluster.putIn(0, "key", "ends the floor");
     cluster.until(() => cluster.node(3).hosts(group));
     cluster.advance(cluster.limits.electionTimeoutMs / 2);
@@ -222,6 +222,45 @@ describe("quiescence of idle spaces (rule G3)", () => {
     cluster.until(() => cluster.hostsOf(groups.at(-1) ?? 0).length === 3 && groups.every(rests));
     return { cluster, groups, quiescent: rests };
   };
+
+  /** Node 3 is a learner, so it starts no election that would wake the leader. */
+  const restingWithLearner = () => {
+    const { cluster, groups, quiescent } = restingCluster(1);
+    const [group = 0] = groups;
+    cluster.changeSpaces({ kind: "change", id: group, voters: [1, 2] });
+    cluster.until(() => !cluster.node(3).inspect(group).isVoter && quiescent(group));
+    const expectFound = (): void => {
+      cluster.advance(2 * cluster.limits.electionTimeoutMs);
+      expect([cluster.node(3).view(group).leader, quiescent(group)]).toEqual([cluster.leader(group).id, true]);
+    };
+    return { cluster, group, leader: cluster.leader(group), expectFound };
+  };
+
+  test("a restarted learner finds a leader whose connection to it returns late", () => {
+    const { cluster, group, leader, expectFound } = restingWithLearner();
+    cluster.crash(3);
+    cluster.advance(5 * cluster.limits.electionTimeoutMs);
+    expect(leader.inspect(group).quiescent).toBe(true);
+    cluster.network.block(leader.id, 3);
+    cluster.start(3);
+    cluster.advance(3 * cluster.limits.quiesceAfterMs);
+    cluster.network.heal();
+    expectFound();
+  });
+
+  test("a learner that restarts after it has agreed to quiesce finds the leader", () => {
+    const { cluster, group, leader, expectFound } = restingWithLearner();
+    cluster.putIn(group, "key", "value");
+    const voter = 3 - leader.id;
+    cluster.pause(voter);
+    cluster.until(() => cluster.node(3).inspect(group).quiescent);
+    cluster.advance(5);
+    cluster.crash(3);
+    cluster.start(3);
+    cluster.advance(5);
+    cluster.resume(voter);
+    expectFound();
+  });
 
   test("a late heartbeat from a crashed leader does not make followers quiesce", () => {
     const { cluster, groups } = restingCluster(1);
