@@ -75,7 +75,10 @@ const attemptsMax = 16;
 export async function applyKeys(ports: ApplyPorts, request: ApplyRequest, limits: CallOptions): Promise<ApplyOutcome> {
   const { store, clock } = ports;
   // The revisions of a plan mean nothing in a restored cluster.
-  const options = new HistoryPin().add({ timeoutMs: limits.timeoutMs, signal: limits.signal });
+  const options = (HistoryPin.of(limits) ?? new HistoryPin()).add({
+    timeoutMs: limits.timeoutMs,
+    signal: limits.signal,
+  });
   let id = request.requestId;
   for (let attempt = 1; ; attempt++) {
     const next = await prepare(store, request, options);

@@ -3,7 +3,7 @@ import { proa, ProaError } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/key_text.ts";
 import { optionWords } from "../../lib/shell_quote.ts";
 import type { CallOptions, MessageOptions } from "../calls.ts";
-import { HistoryPin } from "../history_pin.ts";
+import type { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { differences, revert, revertAtomically, type RevertObstacle } from "../keys/revert.ts";
 import { readerOf, revertStoreOf } from "../keys/revert_store.ts";
@@ -25,14 +25,14 @@ export interface UndoOptions extends CallOptions, MessageOptions {
 
 export type UndoClient = WholeStateClient & Pick<KeyStore, "checkOptions"> & { readonly space: string };
 
-/** Returns the keys that it has skipped, and the number of revisions that it has taken. */
+/** Returns the keys that it has skipped, and the number of revisions that it has taken. `pin` is that of the apply. */
 export async function undoRevision(
   client: UndoClient,
-  { prefix, revision }: { readonly prefix: string; readonly revision: number },
+  { prefix, revision, pin }: { readonly prefix: string; readonly revision: number; readonly pin: HistoryPin },
   options: UndoOptions,
 ): Promise<{ readonly skipped: readonly Uint8Array[]; readonly revisions: number }> {
   client.checkOptions("undo", options);
-  const limits = new HistoryPin().add({ timeoutMs: options.timeoutMs, signal: options.signal });
+  const limits = pin.add({ timeoutMs: options.timeoutMs, signal: options.signal });
   const span = { from: revision - 1, until: revision };
   const changes = differences(readerOf(client, limits), { prefix }, span);
   const annotation = {
