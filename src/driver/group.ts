@@ -11,6 +11,7 @@ import {
   type DirectoryNumber,
   type Entry,
   type EntryId,
+  epochAt,
   type GroupId,
   type LogReader,
   type Message,
@@ -60,6 +61,8 @@ export interface GroupPorts<M extends ReplicatedMachine> {
   readonly random: Random;
   /** The monotonic clock. */
   readonly now: () => Millis;
+  /** Milliseconds since 1970. Only the first election of an epoch reads it. */
+  readonly wallTime?: () => number;
   readonly logger: Logger;
   readonly events: EventLog;
   /** Called after each change of role, term, leader or readiness. */
@@ -121,7 +124,8 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
     const idleHeartbeatMs = idleHeartbeatMsOf(options.limits);
     const raftOptions = { ...options.limits, ...options, quiesceAfterMs, idleHeartbeatMs, codec: membershipCodec };
     const queueing = ports.snapshotSlots && { takeTransferSlot: slots.take.bind(slots) };
-    this.raft = new Raft({ ...raftOptions, ...queueing }, restored, ports.log, random, now);
+    const currentEpoch = (): number => epochAt(ports.wallTime?.() ?? 0);
+    this.raft = new Raft({ ...raftOptions, ...queueing, currentEpoch }, restored, ports.log, random, now);
     if (snapshot !== null) this.raft.snapshotRestored(snapshot);
     this.catchUp = new CatchUp(this.raft.view);
     this.catchUp.onApplied(machine.appliedIndex);

@@ -27,6 +27,7 @@
  * | replicas with corrupt values or entries | `repair.ts` |
  * | reads without the log (thesis §6.4) | `read_index.ts`, `read_rounds.ts`, `lease.ts` |
  * | leadership transfer (thesis §3.10) | `leadership_transfer.ts` |
+ * | terms after a restore, an accepted loss or a removal | `epoch.ts` |
  * | invariants | `invariants.ts` |
  *
  * Differences from the paper, and additions to it:
@@ -58,6 +59,7 @@
  * - **Forgetting**: the paper assumes that a disk keeps what it has confirmed. A node with evidence that it may have lost
  *   writes neither campaigns nor votes for a log that may lack them, until a leader has refilled it. If the
  *   operator accepts the loss, the newest log among the nodes that respond wins the election.
+ * - **Epochs**: a group that follows another, as after a restore, skips to a term that the driver derives from the time.
  * - A learner receives the log, and campaigns only in that case. Nothing here reads a wall clock.
  */
 export * from "./types.ts";
@@ -78,7 +80,7 @@ export type { RaftOptions } from "./options.ts";
 export type { RaftState } from "./state.ts";
 export { checkState, checkStep, summarizeState, type StateSummary } from "./invariants.ts";
 export { awaitedVoters, partnerOf, unknownFloor } from "./commit_floor.ts";
-export { epochOf, nextEpoch } from "./epoch.ts";
+export { epochAt, epochOf, nextEpoch } from "./epoch.ts";
 export { emptyLogEnd } from "./log_comparison.ts";
 export { isUpToDate } from "./log_order.ts";
 export { majority } from "./quorum.ts";

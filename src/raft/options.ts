@@ -1,7 +1,7 @@
 /** The limits and timeouts that the driver passes to the core. */
 import type { MembershipCodec } from "./membership.ts";
 import type { AdaptiveTimeoutOptions } from "./adaptive_timeouts.ts";
-import type { DirectoryNumber, GroupId, Millis, NodeId } from "./types.ts";
+import type { DirectoryNumber, GroupId, Millis, NodeId, Term } from "./types.ts";
 
 /** The limits and timeouts of one Raft group. */
 export interface RaftOptions extends AdaptiveTimeoutOptions {
@@ -58,5 +58,7 @@ export interface RaftOptions extends AdaptiveTimeoutOptions {
   readonly takeTransferSlot?: (to: NodeId, bytes: number) => boolean;
   /** The members of the cluster, of which the group may have only some; null while this node cannot know them. */
   readonly clusterNodes?: () => readonly NodeId[] | null;
+  /** The epoch that would begin now. Default: an epoch begins at the term that storage holds. */
+  readonly currentEpoch?: () => Term;
   readonly codec: MembershipCodec;
 }

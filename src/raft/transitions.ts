@@ -2,6 +2,7 @@
 import type { FactsOf } from "../events/mod.ts";
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
+import { epochOf } from "./epoch.ts";
 import { Lease } from "./lease.ts";
 import { membersOf, votersOf } from "./membership.ts";
 import { appendEntry } from "./proposals.ts";
@@ -65,7 +66,7 @@ export function becomePreCandidate(state: RaftState): void {
 export function becomeCandidate(state: RaftState, { transfer }: { transfer: boolean }): void {
   const preVotes = state.role.kind === "preCandidate" ? nodesWithVote(state.role.votes, true) : [];
   const transferFrom = transfer ? state.leader : null;
-  state.enterTerm(state.term + 1);
+  state.enterTerm(campaignBase(state) + 1);
   state.voteFor(state.id);
   state.emit({
     kind: "votes-asked",
@@ -76,6 +77,15 @@ export function becomeCandidate(state: RaftState, { transfer }: { transfer: bool
   for (const to of peers(state)) {
     state.send({ kind: "RequestVote", ...state.envelope(to), lastLog: state.log.last, transfer });
   }
+}
+
+/**
+ * An epoch dates from its first election, because a directory may be restored long before it is started, or be started
+ * twice from copies. A group without a log has just been created.
+ */
+function campaignBase({ term, log, options }: RaftState): Term {
+  const isEpochUnused = log.last.term > 0 && epochOf(term) > epochOf(log.last.term);
+  return isEpochUnused ? Math.max(term, options.currentEpoch?.() ?? 0) : term;
 }
 
 /**

@@ -109,6 +109,7 @@ export class MachineNode {
         newMachine: () => adapter,
         random,
         now,
+        wallTime: timeOfDay,
         logger,
         events,
         onChange: () => this.onLeadershipChange(),

@@ -3,18 +3,17 @@
  * the saved state. Clients may still hold those. The lineage tells them that the cluster continues their own.
  */
 import { assert } from "../lib/assert.ts";
+import { ProaError } from "../lib/errors.ts";
 import { lineageChange, recoveryChange } from "../service/cluster/lineage.ts";
 import type { Store } from "../store/mod.ts";
-import { defaultRevisionBump, floorLevel, type Space } from "../wire/mod.ts";
+import { featureLevels, type Space } from "../wire/mod.ts";
 import type { Survivor } from "./survivor.ts";
 import { imageSlices } from "./backup_reader.ts";
 import type { OfflineSegments, RestoredGroup, RestoreOptions } from "../storage/mod.ts";
-import type { GroupId, Membership } from "../raft/mod.ts";
+import { epochAt, type GroupId, type Membership, nextEpoch } from "../raft/mod.ts";
 
-/** The term is the fencing token of `proa/raft`. */
-const replicaTermBump = 1_000_000;
-/** Renewals use up lease ids too. */
-const leaseIdBumpMin = 10 * defaultRevisionBump;
+/** The lease ids that a cluster without a new epoch skips. Renewals use up lease ids too. */
+const leaseIdBumpMin = 1e10;
 
 /** The state of one space, and the log position at which it was saved. */
 export type SavedState = Pick<Survivor, "store" | "replica" | "last">;
@@ -22,69 +21,97 @@ export type SavedState = Pick<Survivor, "store" | "replica" | "last">;
 interface NewCluster {
   readonly clusterId: string;
   readonly membership: Membership;
-  readonly revisionBump: number;
-  /** Only a restore lets the operator choose `revisionBump`. */
-  readonly origin: "restore" | "recovery";
+  /** Null begins an epoch. A number skips exactly that many revisions instead, as etcd does. */
+  readonly revisionBump: number | null;
+  readonly wallTimeMs: number;
   /** Where the stores keep their large values; null if all values are in memory. */
   readonly segments: OfflineSegments | null;
 }
 
+export interface Fencing {
+  /** How many revisions `default` skips at least. */
+  readonly skippedRevisions: number;
+  /** What the operator must know about clients of the old cluster. */
+  readonly notes: readonly string[];
+}
+
 /**
- * Fences the stores of `default` and of `spaces`, and returns the groups of the new cluster. The lease ids also depend on
- * `clusterId`, so that two clusters from one backup use different ids.
+ * Returns the groups of the new cluster. An epoch changes only their terms, so nodes that restore at different times have
+ * the same state. Without an epoch, the lease ids depend on `clusterId`, so that two clusters from one backup use different
+ * ids. Throws as {@link requireClock} does.
  */
 export function fencedGroups(
   main: SavedState,
   spaces: readonly { readonly space: Space; readonly survivor: SavedState }[],
-  { clusterId, membership, revisionBump, origin, segments }: NewCluster,
-): Omit<RestoreOptions, "owner"> & { readonly notes: readonly string[] } {
+  { clusterId, membership, revisionBump, wallTimeMs, segments }: NewCluster,
+): Omit<RestoreOptions, "owner"> & Fencing {
   assert(/^[0-9a-f]{32}$/.test(clusterId), "the new cluster id is not hexadecimal, so it yields no lease ids");
-  assert(main.replica === null || revisionBump === 0, "revisions were to be skipped in a replica");
-  assert(main.replica !== null || main.store.level >= floorLevel, "the new cluster's feature level is below the floor");
+  assert(main.replica === null || revisionBump === null, "revisions were to be skipped in a replica");
+  assert(main.replica !== null || main.store.level >= featureLevels.epochs, "the new cluster's level has no epochs");
   // A space that is listed without a group would start empty.
   const listed = main.store.spaces.list.map(({ id }) => id).join();
   assert(listed === spaces.map(({ space }) => space.id).join(), "the new cluster lists other spaces than it has");
-  const stores = main.replica === null ? [main.store, ...spaces.map(({ survivor }) => survivor.store)] : [];
-  for (const store of stores) {
-    const { revision } = store;
-    store.bumpRevision(revisionBump);
-    assert(store.revision === revision + revisionBump, "a store did not skip its revisions");
-    store.skipLeaseIds(leaseIdBumpMin + Number.parseInt(clusterId.slice(-9), 16));
-  }
+  const states = [main, ...spaces.map(({ survivor }) => survivor)];
+  const stores = main.replica === null ? states.map(({ store }) => store) : [];
+  if (revisionBump === null) requireClock(wallTimeMs);
+  else
+    for (const store of stores) {
+      store.bumpRevision(revisionBump);
+      store.skipLeaseIds(leaseIdBumpMin + Number.parseInt(clusterId.slice(-9), 16));
+    }
+  const epochAfter = ({ store, last }: SavedState): number =>
+    revisionBump === null
+      ? nextEpoch({ wallTimeMs, above: Math.max(last.term, store.revision, store.leaseIndex.count) })
+      : 0;
   const isCheckpoint = segments !== null && main.replica === null;
-  const groupOf = (group: GroupId, { store, replica, last }: SavedState): RestoredGroup => {
+  const groupOf = (group: GroupId, saved: SavedState): RestoredGroup => {
+    const { store, replica, last } = saved;
     const { base, entries } = replica ?? { base: last, entries: [] };
     const copyImage: RestoredGroup["copyImage"] = (append) => {
       for (const slice of replica?.snapshotSlices() ?? imageSlices(store, { isCheckpoint })) append(slice);
     };
-    const termBump = replica === null ? 0 : replicaTermBump;
-    return { group, index: base.index, term: base.term, termBump, entries, membership, copyImage };
+    return { group, index: base.index, term: base.term, epoch: epochAfter(saved), entries, membership, copyImage };
   };
   const others = spaces.map(({ space, survivor }) => groupOf(space.id, survivor));
-  const notes = fencingNotes(stores, revisionBump, origin);
-  return { ...groupOf(0, main), others, ...(isCheckpoint && { segments }), notes };
+  const skippedRevisions = revisionBump ?? (main.replica === null ? epochAfter(main) - main.store.revision : 0);
+  const notes = [
+    ...(revisionBump === null && main.replica === null ? [epochNote(epochAfter(main))] : []),
+    ...(states.some((saved) => epochAfter(saved) > epochAt(wallTimeMs)) ? [clockBehindNote] : []),
+    ...(revisionBump !== null && revisionBump > 0 ? [bumpNote(revisionBump)] : []),
+    ...(stores.some((store) => Iterator.from(store.leases()).some(() => true)) ? [leasesNote] : []),
+  ];
+  return { ...groupOf(0, main), others, ...(isCheckpoint && { segments }), skippedRevisions, notes };
+}
+
+/** Throws LOCAL_RESOURCE if no epoch can begin at this time. A clock that is reset at each boot would repeat an epoch. */
+export function requireClock(wallTimeMs: number): void {
+  if (epochAt(wallTimeMs) > 0) return;
+  const year = new Date(wallTimeMs).getUTCFullYear();
+  throw new ProaError(
+    "LOCAL_RESOURCE",
+    `Cannot keep the fencing tokens rising: the clock of this host shows the year ${year}`,
+    {
+      hint: "nothing was changed; set the clock, and repeat the command",
+    },
+  );
 }
 
 export const reusedRevisionsWarning =
   "fencing tokens do not keep rising: the revisions that the old cluster used after this state are issued again";
 
-/** What the operator must know about clients of the old cluster. */
-function fencingNotes(stores: readonly Store[], revisionBump: number, origin: NewCluster["origin"]): readonly string[] {
-  const hasLeases = stores.some((store) => Iterator.from(store.leases()).some(() => true));
-  const remedy = origin === "restore" ? ", unless you restore with a higher --bump-revision" : "";
-  return [
-    ...(revisionBump === 0
-      ? []
-      : [
-          `skipped ${revisionBump} revisions, so that fencing tokens keep rising; they do not if the old cluster ` +
-            `has written more since this state, or if this is a second ${origin}${remedy}`,
-        ]),
-    ...(hasLeases
-      ? [
-          "leases are kept, but not the keys that were attached later; restart lock holders that use the etcd or HTTP API",
-        ]
-      : []),
-  ];
+const clockBehindNote =
+  "proa: warning: the clock of this host is behind the clock of the old cluster; until it has caught up, another " +
+  "restore or recovery may repeat fencing tokens";
+
+const leasesNote =
+  "leases are kept, but not the keys that were attached later; restart lock holders that use the etcd or HTTP API";
+
+function epochNote(epoch: number): string {
+  return `revisions and lease ids continue above ${epoch}, so that fencing tokens keep rising`;
+}
+
+function bumpNote(count: number): string {
+  return `skipped ${count} revisions; fencing tokens keep rising only if no cluster has used a higher revision since this state`;
 }
 
 /** Lets running clients of the cluster `clusterId` follow its recovery, and keeps them from returning. */

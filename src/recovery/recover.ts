@@ -24,8 +24,8 @@ import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
-import { fencedGroups, inheritLineage, recordRecovery } from "./fencing.ts";
-import { defaultRevisionBump, floorLevel } from "../wire/mod.ts";
+import { fencedGroups, type Fencing, inheritLineage, recordRecovery, requireClock } from "./fencing.ts";
+import { featureLevels } from "../wire/mod.ts";
 import { scratchDirectory } from "./scratch_directory.ts";
 import { quoteAlways } from "../lib/shell_quote.ts";
 
@@ -35,13 +35,13 @@ export interface RecoverRequest {
   /** May list new addresses for the node. */
   readonly servers?: readonly ServerAddress[] | undefined;
   readonly advertise?: Omit<ServerAddress, "id"> | undefined;
-  /** Default: {@link defaultRevisionBump}. */
+  /** Skips this many revisions instead of beginning an epoch. */
   readonly revisionBump?: number;
   /** Called before anything is changed. A rejection ends the recovery. */
   readonly confirm: (survivor: Survivor, spaces: readonly SpaceSurvivor[]) => Promise<void> | void;
 }
 
-export interface Recovered {
+export interface Recovered extends Fencing {
   readonly directory: string;
   /** Where the old store is. */
   readonly kept: string;
@@ -50,10 +50,6 @@ export interface Recovered {
   /** The server list of the new cluster. */
   readonly servers: string;
   readonly survivor: Survivor;
-  /** How many revisions each space skips. */
-  readonly revisionBump: number;
-  /** What the operator must know about clients of the old cluster. */
-  readonly notes: readonly string[];
 }
 
 /**
@@ -77,6 +73,8 @@ export async function recoverDirectory(
     rejectEmptyLog(survivor, data);
     checkStartupFiles(directory, "recovery");
     const self = addressOf(survivor, directory, request);
+    const revisionBump = survivor.replica === null ? (request.revisionBump ?? null) : null;
+    if (revisionBump === null) requireClock(Date.now());
     await request.confirm(survivor, spaces);
 
     lock ??= lockDirectory({ runtime, directory });
@@ -86,7 +84,7 @@ export async function recoverDirectory(
     const clusterId = randomBytes(16).toString("hex"); // two recovered nodes must not share a cluster id
     const membership = newMembership({ voters: [nodeId], servers: [self] });
     if (replica === null) {
-      store.raiseLevel(floorLevel);
+      store.raiseLevel(featureLevels.epochs);
       endSavedRotation(store);
       if (hadOtherMembers(survivor)) markCaInherited(store);
       inheritLineage(store, survivor.identity.clusterId);
@@ -96,8 +94,13 @@ export async function recoverDirectory(
     }
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
-    const revisionBump = replica === null ? (request.revisionBump ?? defaultRevisionBump) : 0;
-    const groups = fencedGroups(survivor, kept, { clusterId, membership, revisionBump, origin: "recovery", segments });
+    const groups = fencedGroups(survivor, kept, {
+      clusterId,
+      membership,
+      revisionBump,
+      wallTimeMs: Date.now(),
+      segments,
+    });
     const contents = { ...groups, owner: { cluster, nodeId, clusterId } };
     const create = (path: string): void => createRestoredDirectory({ runtime, directory: path }, contents);
     const old = replaceDirectory(directory, create, copiedFiles(directory));
@@ -109,7 +112,7 @@ export async function recoverDirectory(
       self,
       servers: `${self.id},${self.replicate},${self.service}`,
       survivor,
-      revisionBump,
+      skippedRevisions: groups.skippedRevisions,
       notes: groups.notes,
     };
   } finally {

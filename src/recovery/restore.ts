@@ -14,14 +14,14 @@ import {
   type SavedSnapshot,
 } from "../storage/mod.ts";
 import { type Store, ValueCache, type ValueStorage } from "../store/mod.ts";
-import { defaultRevisionBump, defaultSpace, floorLevel, supportedLevel, type Space } from "../wire/mod.ts";
+import { defaultSpace, featureLevels, supportedLevel, type Space } from "../wire/mod.ts";
 import { missingSpaces, withBackup, type BackupContents, contentsOf, readDirectory } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { endSavedRotation, markCaInherited } from "./restored_ca.ts";
 import type { BackupSource } from "./plain_file.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
-import { fencedGroups, inheritLineage, type SavedState } from "./fencing.ts";
+import { fencedGroups, type Fencing, inheritLineage, type SavedState } from "./fencing.ts";
 import { stateOf } from "./survivor.ts";
 import { scratchDirectory } from "./scratch_directory.ts";
 
@@ -39,8 +39,10 @@ export interface RestoreRequest extends BackupAccess {
   readonly token: string;
   /** Whether the new cluster starts with authentication disabled. */
   readonly withoutAuth?: boolean;
-  /** Default: {@link defaultRevisionBump}, but 0 for a snapshot or a member of etcd, as in etcdutl. */
+  /** Skips this many revisions instead of beginning an epoch. A snapshot or a member of etcd skips 0, as in etcdutl. */
   readonly bumpRevision?: number | undefined;
+  /** The time at which the epoch begins. Default: now. */
+  readonly wallTimeMs?: number;
   readonly markCompacted?: boolean;
   readonly skipHashCheck?: boolean;
   readonly isEtcdMember?: boolean;
@@ -48,7 +50,7 @@ export interface RestoreRequest extends BackupAccess {
   readonly security?: string | undefined;
 }
 
-export interface Restored extends RestoreOptions {
+export interface Restored extends RestoreOptions, Fencing {
   /** The backup that was read. For a target of scheduled backups, it is the chosen file. */
   readonly file: string;
   /** The store of `default`. Empty for a replica. */
@@ -56,10 +58,6 @@ export interface Restored extends RestoreOptions {
   readonly isReplica: boolean;
   /** The saved revision plus a bump that was requested, or the sequence number of the replica's last command. */
   readonly revision: number;
-  /** How many revisions each space skips. */
-  readonly revisionBump: number;
-  /** What the operator must know about clients of the old cluster. */
-  readonly notes: readonly string[];
   /** The other spaces that were restored, as the old cluster listed them. */
   readonly spaces: readonly Space[];
   readonly missing: readonly MissingSpace[];
@@ -117,6 +115,7 @@ function newCluster(
     bumpRevision = 0,
     markCompacted = false,
     isEtcdMember = false,
+    wallTimeMs = Date.now(),
   } = request;
   const { store, replica } = main;
   const cluster = (replica !== null && request.keepsReplicaName === true ? main.cluster : null) ?? request.cluster;
@@ -137,34 +136,30 @@ function newCluster(
   });
   assert(hosted.length + missing.length === store.spaces.list.length, "a space is neither restored nor reported");
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
-  const raisesLevel = replica === null && store.level < floorLevel;
-  if (raisesLevel) store.raiseLevel(floorLevel);
+  if (replica === null) store.raiseLevel(featureLevels.epochs);
   const hasEndedRotation = endSavedRotation(store);
   const hasMarkedCa = markCaInherited(store);
   const hasInherited = replica === null && main.clusterId !== undefined && inheritLineage(store, main.clusterId);
   if (withoutAuth) store.disableAuth();
   const revision = (replica ?? store).revision + bumpRevision;
-  const keepsRevisions = replica !== null || losses !== undefined || isEtcdMember;
-  const revisionBump = request.bumpRevision ?? (keepsRevisions ? 0 : defaultRevisionBump);
+  const isOfEtcd = losses !== undefined || isEtcdMember;
+  const revisionBump = replica === null ? (request.bumpRevision ?? (isOfEtcd ? 0 : null)) : null;
   const changes = [
     ...(hasEndedRotation ? ["rotation ended"] : []),
     ...(hasMarkedCa ? ["inherited CA"] : []),
     ...(hasInherited ? ["lineage"] : []),
     ...(withoutAuth ? ["without auth"] : []),
-    ...(replica === null ? [`new lease ids, bump ${revisionBump}`] : []),
+    revisionBump === null ? "epoch" : `new lease ids, bump ${revisionBump}`,
     ...(markCompacted ? ["compacted"] : []),
-    // Compatibility (0.7.0): its restore of the same backup must get the same id, unless the level is raised here.
-    ...(replica === null ? ["segments"] : []),
-    ...(raisesLevel ? [`level ${floorLevel}`] : []),
+    ...(replica === null ? [`level ${store.level}`] : []),
   ];
   const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });
-  const groups = fencedGroups(main, hosted, { clusterId, membership, revisionBump, origin: "restore", segments });
+  const groups = fencedGroups(main, hosted, { clusterId, membership, revisionBump, wallTimeMs, segments });
   if (markCompacted) for (const saved of [main, ...others.values()]) saved.store.compactAll();
   return {
     ...groups,
     isReplica: replica !== null,
     revision,
-    revisionBump,
     owner: { clusterId, cluster, nodeId: id },
     spaces: hosted.map(({ space }) => space),
     isEtcdMember,

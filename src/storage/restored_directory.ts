@@ -38,8 +38,8 @@ export interface RestoredGroup {
   readonly term: Term;
   /** Committed entries after the snapshot. With them, `index` may be 0, for no snapshot. */
   readonly entries?: readonly Entry[];
-  /** How many terms the new cluster skips. */
-  readonly termBump?: number;
+  /** The epoch that the new cluster begins. Without it, the term continues. */
+  readonly epoch?: Term;
   /** The members of the new cluster. */
   readonly membership: Membership;
   /** Supplies the snapshot data in slices. If it throws, the restore is rolled back. */
@@ -155,12 +155,12 @@ export function writeRestoredSnapshot(
 }
 
 /** The first write to the log of a restored group. */
-export function restoredLogOf({ group, index, term, membership, entries = [], termBump = 0 }: RestoredGroup): Persist {
+export function restoredLogOf({ group, index, term, membership, entries = [], epoch = 0 }: RestoredGroup): Persist {
   const entryId = { index, term };
   return {
     group,
     seq: 1,
-    hardState: { term: (entries.at(-1)?.term ?? term) + termBump, vote: null },
+    hardState: { term: Math.max(entries.at(-1)?.term ?? term, epoch), vote: null },
     truncateFrom: null,
     compaction: index === 0 ? null : { compacted: entryId, snapshot: entryId, membership },
     entries,

@@ -18,7 +18,7 @@ export const messageBytesMax = 512;
 /** The most keys that the transactions of one request may visit in the log. */
 export const scanCostMax = 500_000;
 
-/** The revisions that a restore or recovery skips: enough for 10,000 writes per second during the day after a backup. */
+/** Format (0.7.0): the revisions that a restore or a recovery has skipped, instead of beginning an epoch. */
 export const defaultRevisionBump = 1_000_000_000;
 
 export interface CommandLimits {

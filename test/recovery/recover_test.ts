@@ -83,7 +83,7 @@ test("recover explains the skipped revisions without an option that only a resto
   inTempDirectory(async (data) => {
     writeTenPuts(join(data, "n"));
     const { stderr } = await proa(["node", "recover", "--data", join(data, "n"), "--servers", servers, "--yes"]);
-    expect(stderr).toContain("skipped 1000000000 revisions, so that fencing tokens keep rising");
+    expect(stderr).toMatch(/continue above \d{16}, so that fencing tokens keep rising/);
     expect(stderr).not.toContain("--bump-revision");
   }));
 

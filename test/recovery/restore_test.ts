@@ -9,6 +9,7 @@ import { isInheritedCa } from "../../src/service/join/inherited_ca.ts";
 import { caRecord } from "../../src/service/join/join_records.ts";
 import { BackupEncoder, BackupFile, fileOfBytes, restoreDirectory } from "../../src/storage/mod.ts";
 import { Store } from "../../src/store/mod.ts";
+import { featureLevels } from "../../src/wire/mod.ts";
 import { commandsWith } from "../cli/in_process.ts";
 import { rejection } from "../helpers/errors.ts";
 import { openSqlite } from "../helpers/runtime.ts";
@@ -51,9 +52,9 @@ function storesOf(restored): readonly Store[] {
   });
 }
 
-test("restored nodes share a cluster id and lease ids only if all of their inputs are equal", () => {
-  const idsOf = (restored) => [restored.owner.clusterId, ...storesOf(restored).map((store) => store.leaseIndex.count)];
-  expect(idsOf(restore({ id: 5, file: "copy" }))).toEqual(idsOf(restore()));
+test("restored nodes share a cluster id only if all of their inputs are equal", () => {
+  const idOf = (restored) => restored.owner.clusterId;
+  expect(idOf(restore({ id: 5, file: "copy" }))).toEqual(idOf(restore()));
   const ids = [
     restore(),
     restore({}, [newerMain, team]),
@@ -68,8 +69,51 @@ test("restored nodes share a cluster id and lease ids only if all of their input
     restore({ membership: membersOf([4, 5], { servers: [serverOf(4), { ...serverOf(6), id: 5 }] }) }),
     restore({ membership: membersOf([4]) }),
     restore({ membership: membersOf([4]) }), // a single node always gets a new id
-  ].map(idsOf);
-  for (const at of [0, 1, 2]) expect(new Set(ids.map((each) => each[at])).size).toBe(ids.length);
+  ].map(idOf);
+  expect(new Set(ids).size).toBe(ids.length);
+});
+
+const now = Date.UTC(2030, 0, 1);
+const epochsOf = (restored) => [restored, ...restored.others].map(({ epoch }) => epoch);
+
+test("nodes that restore at different times have the same state, at the level of epochs", () => {
+  const [early, late] = [now, now + 1].map((wallTimeMs) => restore({ wallTimeMs }));
+  const stateOf = (restored) => [restored.owner.clusterId, ...storesOf(restored).map((store) => store.stateHash())];
+  expect(stateOf(late)).toEqual(stateOf(early));
+  expect([early, late].map(epochsOf)).toEqual([now, now + 1].map((ms) => [1000 * ms, 1000 * ms]));
+  expect(storesOf(late)[0].level).toBe(featureLevels.epochs);
+});
+
+test("an explicit bump and etcd's flags begin no epoch, need no clock, and give each cluster other lease ids", () => {
+  const all = [{ bumpRevision: 7 }, { bumpRevision: 7, token: "other" }, { isEtcdMember: true }].map((options) =>
+    restore({ ...options, wallTimeMs: 0 }),
+  );
+  expect(all.flatMap(epochsOf)).toEqual([0, 0, 0, 0, 0, 0]);
+  expect(all.map(({ store }) => store.revision - main.revision)).toEqual([7, 7, 0]);
+  expect(new Set(all.map(({ store }) => store.leaseIndex.count)).size).toBe(3);
+});
+
+test("a restore rejects a clock that cannot be right", () => {
+  for (const [wallTimeMs, year] of [
+    [0, 1970],
+    [Date.UTC(2113, 0, 1), 2113],
+    [2 ** 53 / 1000 + 1, 2255],
+  ])
+    expect(() => restore({ wallTimeMs })).toThrow(`the clock of this host shows the year ${year}`);
+});
+
+test("a restore with a clock that is behind the backup stays above its numbers, and warns", () => {
+  const [store] = storesOf(restore());
+  store.bumpRevision(1000 * now);
+  const bytes = savedSnapshot({ group: 0, index: store.appliedIndex }, { space: "default" }, imageSlices(store));
+  const [behind, ahead] = [now - 1, now + 1].map((wallTimeMs) =>
+    restore({ wallTimeMs }, [{ space: "default", bytes }]),
+  );
+  expect(behind.epoch).toBeGreaterThan(store.revision + 1e8);
+  expect([behind, ahead].map(({ notes }) => notes.join().includes("clock of this host is behind"))).toEqual([
+    true,
+    false,
+  ]);
 });
 
 test("the options of a restore apply to every space", () => {

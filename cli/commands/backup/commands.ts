@@ -100,7 +100,7 @@ const restore = command({
     "The other hosts then join with the printed token, and copy the data. Each data directory must be empty or missing. " +
     "Afterwards, proa doctor lists what remains to do, such as resuming the scheduled backups. " +
     "Static: If the nodes are started with --servers instead, restore once for each node, with the same file and server list, and then start the nodes with --existing. " +
-    "Use a different --salt to restore the same file for the same servers again, or both clusters get the same id. " +
+    "Use a different --salt to restore the same file for the same servers again, or both clusters get the same id and accept each other's nodes. " +
     "Contents: A restore creates a new cluster with all spaces, their keys, history and leases, and the users and cluster settings. It reports spaces that are missing from the backup. " +
     "Source: FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup if all its backups belong to one cluster. " +
     "--timeout limits each pause of a pipe or a download.",
@@ -129,8 +129,11 @@ const restore = command({
     bumpRevision: option(
       "count",
       integer(0, 2 ** 50),
-      "skip this many revisions in every space, so that fencing tokens keep rising",
-      { defaultText: "1000000000; 0 for a snapshot of etcd or with etcdutl's flags" },
+      "skip exactly this many revisions in every space, as etcdutl does",
+      {
+        defaultText:
+          "skip to the time in microseconds, so that fencing tokens keep rising; 0 for a snapshot of etcd or with etcdutl's flags",
+      },
     ),
     markCompacted: flag("compact all history, so that watchers from before the restore must list the keys again"),
     skipHashCheck: flag(

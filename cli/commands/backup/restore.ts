@@ -21,7 +21,6 @@ import { serversOf } from "../../../src/server/addresses.ts";
 import { securityRecordOf } from "../../../src/server/recorded_security.ts";
 import { settingsAs } from "../../../src/server/setting_options.ts";
 import { reusedRevisionsWarning } from "../../../src/recovery/fencing.ts";
-import { defaultRevisionBump } from "../../../src/wire/mod.ts";
 
 export async function restoreSnapshot(typed: RequestOf<"backup restore">, context: Context): Promise<void> {
   const flags = withEtcdutlFlags(typed, context.env);
@@ -46,7 +45,7 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
     store,
     isReplica,
     revision,
-    revisionBump,
+    skippedRevisions,
     notes,
     entries = [],
     index: snapshotIndex,
@@ -77,7 +76,7 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
         index,
         keys,
         spaces,
-        ...(!isReplica && { skipped_revisions: revisionBump }),
+        ...(!isReplica && { skipped_revisions: skippedRevisions }),
         ...(missing.length > 0 && { missing }),
         ...(losses.length > 0 && { losses }),
         ...(unpinned.length > 0 && { unpinned }),
@@ -92,10 +91,12 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
     if (output.mode === "table") for (const loss of losses) err(`proa: warning: ${loss}\n`);
     if (unpinned.length > 0)
       output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
-    if (!isReplica && revisionBump === 0)
-      output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision ${defaultRevisionBump} prevents that`);
+    if (!isReplica && skippedRevisions === 0)
+      output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision 1000000000 prevents that`);
     if ((flags.bumpRevision ?? 0) > 0)
-      output.note(`the backup has revision ${revision - revisionBump}; revision ${revision} includes --bump-revision`);
+      output.note(
+        `the backup has revision ${revision - skippedRevisions}; revision ${revision} includes --bump-revision`,
+      );
     for (const note of notes) output.note(note);
     noteCarriedOver(store, clusterId, output);
   };

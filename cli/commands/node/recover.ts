@@ -69,7 +69,7 @@ function summarizeSpaces({ store }: Survivor, spaces: readonly SpaceSurvivor[]):
 }
 
 function printResult(
-  { directory, kept, clusterId, self, servers, survivor, revisionBump, notes }: Recovered,
+  { directory, kept, clusterId, self, servers, survivor, skippedRevisions, notes }: Recovered,
   { data, config, servers: listed }: RequestOf<"node recover"> & { readonly data: string },
   contents: SpacesSummary,
   output: Context["output"],
@@ -97,7 +97,7 @@ function printResult(
     replicate: self.replicate,
     service: self.service,
     revision,
-    ...(replica === null && { skipped_revisions: revisionBump }),
+    ...(replica === null && { skipped_revisions: skippedRevisions }),
     index: last.index,
     keys: store.keyCount,
     ...commitStatusFields(survivor),
@@ -135,7 +135,7 @@ function spacesText({ store }: Survivor, spaces: readonly SpaceSurvivor[]): read
   return store.spaces.list.map(({ id, name }) => {
     const found = spaces.find(({ space }) => space.id === id)?.survivor;
     if (found === undefined || found.last.index === 0)
-      return `the space ${name} is lost: this node did not host it, or had received none of its data; if you create it again, its fencing tokens start again at 1`;
+      return `the space ${name} is lost: this node did not host it, or had received none of its data`;
     const corruptionText = found.leftOut.length === 0 ? "" : `; corrupt, and left out: ${found.leftOut.join("; ")}`;
     return `the space ${name} has ${countText(found)}; ${commitStatusText(found)}${corruptionText}`;
   });

@@ -4,6 +4,7 @@
  */
 import { ProaError, type ErrorReason, nullIfFailed } from "../../lib/errors.ts";
 import { pause } from "../../lib/sleep.ts";
+import { epochOf } from "../../raft/epoch.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { defaultRevisionBump, type GrantedLease } from "../../wire/mod.ts";
 import { closedError } from "../call_errors.ts";
@@ -339,7 +340,9 @@ export class LeaseSession {
     const query = { ...options, limit: 1, keysOnly: true };
     const { items, revision } = await this.sessions.client.range({ prefix: key }, query);
     const isCopy = items.some(({ lease, createRevision }) => lease === this.lease.id && createRevision === token);
-    if (isCopy && revision >= token + defaultRevisionBump) await this.revokeLease(options);
+    // The numbers of an epoch are never issued again, however soon the next epoch begins.
+    const isFenced = epochOf(token) > 0 || revision >= token + defaultRevisionBump;
+    if (isCopy && isFenced) await this.revokeLease(options);
   }
 }
 
