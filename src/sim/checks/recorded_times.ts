@@ -1,7 +1,7 @@
 /** Checks the times of revisions against the "time" commands in the log, on every node that applies an entry (I13). */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import type { Entry, Index } from "../../raft/mod.ts";
+import { type Entry, epochOf, type Index } from "../../raft/mod.ts";
 import type { Store } from "../../store/mod.ts";
 import {
   clockSkewSecondsMax,
@@ -20,10 +20,14 @@ const checkedRevisions = 8;
 
 export class RecordedTimes {
   private appliedIndex: Index = 0;
+  /** Every revision that was not skipped, in order. The two lists below have the same positions. */
+  private readonly revisions = [0, 1];
   /** The time of each revision when it was first applied. */
   private readonly seconds: (number | null)[] = [null, null];
   /** The latest reading under which each revision may have been written; null if the leader had made none. */
   private readonly readings: (number | null)[] = [null, null];
+  /** Whether the newest revision is the beginning of an epoch. */
+  private endsWithEpoch = false;
   /** The last reading of the current leader's clock; null before its first. */
   private reading: number | null = null;
   /** The latest reading of any leader, and the latest one before {@link reading}. */
@@ -34,36 +38,61 @@ export class RecordedTimes {
   isChecked = true;
 
   secondOf(revision: number): number | null {
-    return this.seconds[revision] ?? null;
+    return this.seconds[this.positionOf(revision)] ?? null;
+  }
+
+  /** The position of the newest revision up to `revision`. */
+  private positionOf(revision: number): number {
+    return this.revisions.findLastIndex((one) => one <= revision);
+  }
+
+  private revisionOf(position: number): number {
+    return this.revisions[position] ?? 0;
   }
 
   /** The last revision up to `newest` that was written in the second of `timeMs`, or before. */
   revisionAt(timeMs: number, newest: number): number {
-    let revision = newest;
-    while (revision > 1 && (this.secondOf(revision) ?? 0) > timeMs / 1000) revision--;
-    return revision;
+    let at = this.positionOf(newest);
+    while (at > 1 && (this.seconds[at] ?? 0) > timeMs / 1000) at--;
+    return this.revisionOf(at);
   }
 
   onApplied(entry: Entry, store: Store): void {
     if (!this.isChecked) return;
     if (entry.index > this.appliedIndex) this.onFirstApplied(entry, store);
     if (this.latest === 0) return;
-    const { revision } = store;
-    const first = compactedRevisionOf(store) + 1;
-    for (let offset = 0; offset < checkedRevisions && first + offset <= revision; offset++) {
-      for (const each of [first + offset, revision - offset]) {
-        const [now, before] = [store.times.secondOf(each), this.seconds[each]];
+    const last = this.positionOf(store.revision);
+    if (this.revisionOf(last) !== store.revision) return; // the next epoch has skipped this one
+    const first = this.positionOf(compactedRevisionOf(store)) + 1;
+    for (let offset = 0; offset < checkedRevisions && first + offset <= last; offset++) {
+      for (const at of [first + offset, last - offset]) {
+        const each = this.revisionOf(at);
+        const [now, before] = [store.times.secondOf(each), this.seconds[at]];
         check(now === before, "I13", () => `the time of revision ${each} changed from ${before} to ${now}`);
       }
     }
-    if (first > revision) return;
-    const sampled = first + (entry.index % (revision - first + 1));
+    if (first > last) return;
+    const sampled = first + (entry.index % (last - first + 1));
     this.checkQuery(store, sampled);
     this.checkNotOmitted(store, sampled);
   }
 
+  private add(revision: number, second: number | null, reading: number | null): void {
+    this.revisions.push(revision);
+    this.seconds.push(second);
+    this.readings.push(reading);
+  }
+
+  /** The beginning of an epoch can be read, and has the time of the last write before it. */
+  private onEpoch(epoch: number, store: Store): void {
+    if (this.endsWithEpoch) for (const list of [this.revisions, this.seconds, this.readings]) list.pop();
+    this.add(epoch, store.times.secondOf(epoch), null);
+    this.endsWithEpoch = true;
+  }
+
   private onFirstApplied(entry: Entry, store: Store): void {
     this.appliedIndex = entry.index;
+    if (epochOf(entry.term) > (this.revisions.at(-1) ?? 0)) this.onEpoch(epochOf(entry.term), store);
     if (entry.kind === "noop") this.reading = null;
     if (entry.kind !== "commands") return;
     const readings = [this.reading];
@@ -78,10 +107,10 @@ export class RecordedTimes {
       mustBeDated = (position === 0 || mustBeDated) && this.reading > this.latestBefore;
       readings.push(this.reading);
     }
-    for (let revision = this.seconds.length; revision <= store.revision; revision++) {
+    for (let revision = (this.revisions.at(-1) ?? 0) + 1; revision <= store.revision; revision++) {
       const second = store.times.secondOf(revision);
-      this.seconds.push(second);
-      this.readings.push(readings.includes(null) ? null : Math.max(...readings.map(Number)));
+      this.add(revision, second, readings.includes(null) ? null : Math.max(...readings.map(Number)));
+      this.endsWithEpoch = false;
       if (second !== null) this.checkNewTime(store, revision, readings);
       else if (mustBeDated)
         check(revision <= compactedRevisionOf(store), "I13", () => `revision ${revision} has no time`);
@@ -90,33 +119,35 @@ export class RecordedTimes {
 
   /** A time is close to a reading of the leader that wrote the revision, and never precedes a readable earlier time. */
   private checkNewTime(store: Store, revision: number, readings: readonly (number | null)[]): void {
-    const second = this.seconds[revision] ?? 0;
+    const second = this.seconds.at(-1) ?? 0;
     const isNear = readings.some((one) => one !== null && second >= one && second <= one + clockSkewSecondsMax);
     check(isNear, "I13", () => `revision ${revision} has time ${second}, but the leader read ${readings.join()}`);
-    const earlier = this.seconds.findLastIndex((one, at) => at < revision && one !== null);
+    const earlier = this.seconds.findLastIndex((one, at) => at < this.seconds.length - 1 && one !== null);
     check(
-      earlier <= compactedRevisionOf(store) || (this.seconds[earlier] ?? 0) <= second,
+      this.revisionOf(earlier) <= compactedRevisionOf(store) || (this.seconds[earlier] ?? 0) <= second,
       "I13",
-      () => `time goes backwards from revision ${earlier} to ${revision}`,
+      () => `time goes backwards from revision ${this.revisionOf(earlier)} to ${revision}`,
     );
   }
 
   /** The time of a readable revision must select the last revision of that second, unless undated revisions follow. */
-  private checkQuery(store: Store, revision: number): void {
-    const second = this.seconds[revision] ?? null;
+  private checkQuery(store: Store, position: number): void {
+    const second = this.seconds[position] ?? null;
     if (second === null) return;
-    let last = revision;
-    while (last < store.revision && this.seconds[last + 1] === second) last++;
+    const newest = this.positionOf(store.revision);
+    let last = position;
+    while (last < newest && this.seconds[last + 1] === second) last++;
     const { outcome, revision: selected } = revisionAt(store, second);
-    const isUndatedLater = this.seconds.lastIndexOf(null, store.revision) > last;
-    const isDoubted = isUndatedLater || (last < store.revision && store.times.isContradicted);
-    const [actual, expected] = [`${outcome} ${selected}`, `${isDoubted ? "unrecorded" : "found"} ${last}`];
+    const isUndatedLater = this.seconds.lastIndexOf(null, newest) > last;
+    const isDoubted = isUndatedLater || (last < newest && store.times.isContradicted);
+    const actual = `${outcome} ${selected}`;
+    const expected = `${isDoubted ? "unrecorded" : "found"} ${this.revisionOf(last)}`;
     check(actual === expected, "I13", () => `time ${second} gives "${actual}" instead of "${expected}"`);
   }
 
   /** A time after the leader's reading for a revision never selects an older revision, whatever other clocks said. */
-  private checkNotOmitted(store: Store, revision: number): void {
-    const reading = this.readings[revision] ?? null;
+  private checkNotOmitted(store: Store, position: number): void {
+    const [revision, reading] = [this.revisionOf(position), this.readings[position] ?? null];
     if (reading === null) return;
     const second = reading + clockSkewSecondsMax;
     const result = revisionAt(store, second);

@@ -44,8 +44,8 @@ export interface Disks {
 export class Safety {
   readonly configurations: Configurations;
   private readonly leaderships = new Map<Term, Leadership>();
-  /** Every entry ever submitted to a disk, keyed by term and index packed into one number. */
-  private readonly entries = new Map<number, { readonly lastTerm: Term; readonly checksum: number }>();
+  /** Every entry ever submitted to a disk, by term and index. */
+  private readonly entries = new Map<string, { readonly lastTerm: Term; readonly checksum: number }>();
   private readonly votes = new Map<string, NodeId>();
   readonly applied = new AppliedEntries(() => this.commitIndex);
   /** `committed[i]` is entry i + 1. */
@@ -311,7 +311,6 @@ export class Safety {
   }
 }
 
-/** Term and index in one number. */
-function keyOf({ index, term }: EntryId): number {
-  return term * 2 ** 24 + index;
+function keyOf({ index, term }: EntryId): string {
+  return `${index}@${term}`;
 }

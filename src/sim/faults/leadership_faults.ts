@@ -1,5 +1,5 @@
 /** Faults around leadership: transfers at bad moments, and leaders that learn late that they were replaced. */
-import type { Millis, NodeId } from "../../raft/mod.ts";
+import { epochOf, type Millis, nextEpoch, type NodeId } from "../../raft/mod.ts";
 import { between, happens, pick } from "../run/random_draws.ts";
 import type { Faults } from "./fault.ts";
 import type { Host } from "../world/host.ts";
@@ -10,6 +10,16 @@ export const leadershipFaults = {
     repeat(intervalMs / 2, () => {
       const host = happens(random, 0.9) ? (cluster.leader ?? cluster.victim(random)) : cluster.victim(random);
       transferLeader(host, happens(random, 0.7) ? pick(random, cluster.ids) : null);
+    });
+  },
+  // A node that was restored after the others brings such a term. Each group gets one epoch, often early in the run.
+  epochs: ({ cluster, random, timeoutMs, repeat }) => {
+    repeat(pick(random, [0.2, 2]) * timeoutMs, () => {
+      const { group } = pick(random, [...cluster.groups.all]);
+      const replicas = cluster.up.filter(({ node }) => node?.hosts(group) === true);
+      if (replicas.length === 0 || replicas.some(({ node }) => epochOf(node?.inspect(group).term ?? 0) > 0)) return;
+      const host = pick(random, replicas);
+      host.reportTerm(group, nextEpoch({ wallTimeMs: cluster.wallTime(), above: 0 }));
     });
   },
   handovers: ({ cluster, random, timeoutMs, intervalMs, repeat, after, undoAfter }) => {

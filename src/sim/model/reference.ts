@@ -56,6 +56,8 @@ export class Reference {
   readonly commandKinds = new Set<string>();
   /** The last entry that has a command with an annotation. */
   annotatedIndex: Index = 0;
+  /** Whether the first state is from another log. */
+  isRestored = false;
   onExpired: (lease: Lease) => void = () => undefined;
   /** Invariant: `positions[i]` is the position after entry i. */
   private readonly positions = [0];
@@ -77,9 +79,10 @@ export class Reference {
 
   constructor(private readonly plan: Pick<Plan, "faults" | "isWhole">) {}
 
-  /** Begins with the state that `saved` had after entry `index`, and with the counters that a restore has advanced. */
-  restore(saved: Reference, index: Index, counters: Pick<ReferenceStore, "revision" | "leaseSequence">): void {
-    this.states[0] = Object.assign(saved.stateAt(saved.positionOf(index)).copy(), counters);
+  /** Begins with the state that `saved` had after entry `index`. */
+  restore(saved: Reference, index: Index): void {
+    this.isRestored = true;
+    this.states[0] = saved.stateAt(saved.positionOf(index));
     while (this.appliedIndex < index) this.positions.push(0);
     this.requests = saved.requests.at(index);
     for (const one of saved.spaces.directories) if (one.index <= index) this.spaces.change(one.change, one.index);
@@ -145,7 +148,7 @@ export class Reference {
     this.entry = { index, startedAt: this.nextStartedAt ?? now, endedAt: now };
     this.nextStartedAt = null;
     this.executed[index] = [];
-    if (term >= 1e15) this.enterEpoch(Math.floor(term / 1000) * 1000);
+    if (term >= 1e15) this.step((store) => store.enterEpoch(Math.floor(term / 1000) * 1000));
     if (kind === "noop") {
       this.author = noAuthor;
       this.hasNamedAuthor = false;
@@ -156,13 +159,6 @@ export class Reference {
           this.applyCommand(cursor, null);
     }
     this.positions.push(this.position);
-  }
-
-  private enterEpoch(epoch: number): void {
-    this.step((store) => {
-      store.revision = Math.max(store.revision, epoch);
-      store.leaseSequence = Math.max(store.leaseSequence, epoch);
-    });
   }
 
   /** With `permissions`, the command was sent by a user who has only those. */
@@ -236,7 +232,7 @@ export class Reference {
   private compact(revision: number): void {
     const { history_bytes: bytesMax } = defaultSettings;
     const isAllowed = ({ settings }: ReferenceStore): boolean =>
-      revision <= this.store.revision - (settings.history_bytes === bytesMax ? settings.history_revisions : 0);
+      revision <= this.store.revisionBefore(settings.history_bytes === bytesMax ? settings.history_revisions : 0);
     check(
       this.requestedCompactions.some(({ from, to }) => from <= revision && revision <= to) ||
         this.states.findLast(isAllowed) !== undefined,

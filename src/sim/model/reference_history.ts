@@ -20,10 +20,17 @@ export interface Change extends KeyChange {
   readonly earlier: Change | null;
 }
 
+/** The revisions between these two were skipped. */
+export interface Gap {
+  readonly before: number;
+  readonly after: number;
+}
+
 /** A store as it was after some command. */
 export interface HistoricalView {
   readonly revision: number;
   readonly compactedRevision: number;
+  readonly gaps: readonly Gap[];
   changesAfter(revision: number): readonly Change[];
   find(span: KeySpan, revision: number): readonly FoundKey[];
 }
@@ -74,10 +81,12 @@ function expectedTurn(view: HistoricalView, query: TurnQuery): Turn {
 
 /** The error of a read at the revision `requested`, if any. */
 export function unreadable(
-  { revision, compactedRevision }: HistoricalView,
+  { revision, compactedRevision, gaps }: HistoricalView,
   requested = revision,
 ): { readonly error: "COMPACTED" | "FUTURE_REVISION"; readonly revision: number } | null {
   if (requested < compactedRevision) return { error: "COMPACTED", revision: compactedRevision };
+  const gap = gaps.find(({ before, after }) => Math.max(before, compactedRevision) < requested && requested < after);
+  if (gap !== undefined) return { error: "COMPACTED", revision: gap.after };
   return requested > revision ? { error: "FUTURE_REVISION", revision } : null;
 }
 
@@ -136,6 +145,9 @@ function expectedChanges(view: HistoricalView, query: WatchQuery, isRetained: bo
   const { revision, compactedRevision } = view;
   const { from } = query;
   if (from.revision <= compactedRevision && !isRetained) return { error: "COMPACTED", revision: compactedRevision };
+  // A watcher that has seen a skipped revision has seen a change that is lost.
+  const lost = from.revision - 1 > compactedRevision ? unreadable(view, from.revision - 1) : null;
+  if (lost?.error === "COMPACTED" && from.revision < lost.revision) return lost;
   const changes = view.changesAfter(from.revision - 1);
   const first = changes.filter((change) => change.revision === from.revision).slice(from.skip);
   const later = changes.filter((change) => change.revision > from.revision);

@@ -15,7 +15,7 @@ import {
   type LeaseRequest,
 } from "../workload/commands.ts";
 import { isIn, isQuery, type KeySpan, type Operation, type SimpleCommand, spanOf } from "../workload/operations.ts";
-import type { Change } from "./reference_history.ts";
+import type { Change, Gap } from "./reference_history.ts";
 import { type PolicyRejection, ReferencePolicy } from "./reference_policy.ts";
 import { compareValues, type FoundKey, type KeyVersion } from "../workload/versions.ts";
 
@@ -44,6 +44,8 @@ export class ReferenceStore {
   revision = 1;
   /** The oldest readable revision. */
   compactedRevision = 1;
+  /** The revisions that epochs have skipped, in order. */
+  gaps: readonly Gap[] = [];
   settings = defaultSettings;
   policy = new ReferencePolicy();
   keys: ReadonlyMap<string, KeyVersion> = new Map();
@@ -71,6 +73,31 @@ export class ReferenceStore {
       contents.every((name) => this[name] === other[name] || isDeepStrictEqual(this[name], other[name])) &&
       isDeepStrictEqual(this.lastChange?.annotation, other.lastChange?.annotation)
     );
+  }
+
+  enterEpoch(epoch: number): void {
+    this.leaseSequence = Math.max(this.leaseSequence, epoch);
+    if (epoch <= this.revision) return;
+    // Without a write between two epochs, the beginning of the first is skipped too.
+    const merged = this.gaps.find(({ after }) => after === this.revision);
+    this.gaps = [
+      ...this.gaps.filter((gap) => gap !== merged),
+      { before: merged?.before ?? this.revision, after: epoch },
+    ];
+    this.revision = epoch;
+  }
+
+  /** The revision that lies `count` writes back; negative if there are fewer writes. */
+  revisionBefore(count: number): number {
+    let revision = this.revision - count;
+    for (const { before, after } of this.gaps.toReversed()) if (revision < after) revision -= after - before;
+    return revision;
+  }
+
+  /** The number of writes after `revision`. */
+  writesAfter(revision: number): number {
+    const skipped = this.gaps.map(({ before, after }) => Math.max(0, after - Math.max(before, revision)));
+    return this.revision - revision - skipped.reduce((sum, count) => sum + count, 0);
   }
 
   /** The changes after `revision`, in order. */

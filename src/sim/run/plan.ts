@@ -48,6 +48,7 @@ const faultModes = {
   echoes: "fast", // frames of an earlier term or incarnation
   revivals: "fast", // all followers restart at once
   timeouts: "fast", // restarts with a quarter to four times the election timeout of the others
+  epochs: "both", // a node learns of a term that begins an epoch, so that the running stores skip to large numbers
   members: "both",
   rules: "both", // changes of users and roles
   spaces: "both", // up to three further spaces are created, moved and removed

@@ -128,6 +128,7 @@ const frequencies: Partial<Record<FaultName, Frequency>> = {
   "segment-rot": { share: 0.25 },
   churn: { share: 0.35 },
   strandings: { share: 0.2 },
+  epochs: { share: 0.3 },
   "lost-ends": { period: 3 },
   repairs: { period: 4 },
   comebacks: { period: 5 },

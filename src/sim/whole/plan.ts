@@ -21,6 +21,7 @@ const frequencies: Partial<Record<FaultName, Frequency>> = {
   spaces: { share: 0.35 },
   members: { share: 0.2 },
   restores: { share: 0.1 },
+  epochs: { share: 0.3 },
   blackouts: { share: 0.15 },
   lags: { share: 0.2 },
   "slow-loads": { share: 0.2 },

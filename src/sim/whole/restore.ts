@@ -1,8 +1,10 @@
-/** Replaces the cluster by a restored one and then by an empty one, while clients of the old cluster keep running (U15). */
+/** Replaces the cluster by two restores of one backup and then by an empty cluster, while clients of the old cluster keep running (U15). */
 import { isOtherCluster } from "../../client/history_pin.ts";
+import { assert } from "../../lib/assert.ts";
 import { asProaError, ProaError } from "../../lib/errors.ts";
-import { type Membership, newMembership } from "../../raft/mod.ts";
-import { restoreOf } from "../../recovery/restore.ts";
+import { type GroupId, type Membership, newMembership } from "../../raft/mod.ts";
+import { type Restored, restoreOf } from "../../recovery/restore.ts";
+import type { Reference } from "../model/reference.ts";
 import { Store } from "../../store/mod.ts";
 import { show } from "../checks/matches.ts";
 import { happens, pick, streamOf } from "../run/random_draws.ts";
@@ -15,7 +17,7 @@ import { plainCall, makeCall } from "./clients/caller.ts";
 import { Follower, keyViews } from "./clients/follower.ts";
 import { Session } from "./clients/session.ts";
 import { Workload, asRoot } from "./clients/workload.ts";
-import { fileOfBytes, BackupFile } from "../../storage/mod.ts";
+import { fileOfBytes, BackupFile, type RestoredGroup } from "../../storage/mod.ts";
 import { fetchBackup } from "./calls/admin_calls.ts";
 
 export async function checkRestore(cluster: WholeCluster): Promise<void> {
@@ -48,7 +50,10 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   const watchErrors: ProaError[] = [];
   cluster.spawn(Array.fromAsync(watch).catch((error: unknown) => watchErrors.push(asProaError(error))));
 
-  await replaceCluster(cluster, backup.bytes);
+  const restores = new Restores(cluster, backup.bytes);
+  // A directory may be restored long before it is started, even before that of the first restore.
+  const secondAt = null;
+  await restores.replaceCluster(null);
   const workload = new Workload(cluster);
   workload.startKeyClients();
   await new Availability(cluster).checkRecovery();
@@ -62,7 +67,8 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   await cluster.eventually(isRegistered, "U15", () => `a key was not registered again: ${registration.error?.message}`);
   await workload.stop();
   await lock.release().catch(asProaError);
-  const { token } = await takeLock();
+  const first = await takeLock();
+  const { token } = first;
   check(token > lock.token, "U15", () => `the restored cluster gave the token ${token} after ${lock.token}`);
   await cluster.eventually(
     () => followers.every(({ isCurrent }) => isCurrent),
@@ -71,6 +77,25 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   );
   await workload.checkResults();
   for (const follower of followers) follower.stop();
+  restores.checkNumbers();
+
+  // The second cluster has the id of the first, so only its numbers tell them apart.
+  if (restores.isClockAhead) {
+    await restores.replaceCluster(secondAt);
+    const next = new Workload(cluster);
+    next.startKeyClients();
+    await new Availability(cluster).checkRecovery();
+    await cluster.eventually(
+      () => first.lost.aborted,
+      "U15",
+      () => "a lock has outlived the first restored cluster",
+    );
+    await next.stop();
+    const second = await takeLock();
+    check(second.token > token, "U15", () => `the second restore gave the token ${second.token} after ${token}`);
+    await next.checkResults();
+    restores.checkNumbers();
+  }
   library.close();
   await checkEmptyCluster(cluster);
 }
@@ -118,33 +143,81 @@ async function stopCluster(cluster: WholeCluster): Promise<Membership> {
   return newMembership({ voters, servers: voters.map(serverOf) });
 }
 
-async function replaceCluster(cluster: WholeCluster, file: Uint8Array): Promise<void> {
-  const membership = await stopCluster(cluster);
-  const restored = restoreOf(new BackupFile(fileOfBytes(file)), {
-    file: "backup",
-    id: 1,
-    cluster: "sim",
-    membership,
-    token: "",
-  });
-  const groups = [restored, ...(restored.others ?? [])];
-  const predecessors = groups.map((saved) => ({ saved, before: cluster.groups.of(saved.group).reference }));
-  cluster.trace.note(restored.index, () => `the cluster is restored to entry ${restored.index}`);
-  cluster.refound(restored.owner.clusterId, membership);
-  for (const { saved, before } of predecessors) {
-    const store = new Store();
-    const sink = store.restore(saved.index);
-    saved.copyImage((slice) => sink.push(slice));
-    sink.finish();
-    const { revision, leaseIndex } = store;
-    const isFenced = revision > before.store.revision && leaseIndex.count > before.store.leaseSequence;
-    check(isFenced, "U15", () => "a restored space would issue the revisions or lease ids of the old one");
-    const { safety, reference, times } = cluster.groups.getOrBootstrap(saved.group, () => membership);
-    safety.beginAfter(saved, store.stateHash());
-    reference.restore(before, saved.index, { revision, leaseSequence: leaseIndex.count });
-    times.isChecked = false;
+/** Replaces the cluster by restores of one backup. */
+class Restores {
+  /** The models of the cluster that has saved the backup. */
+  private readonly originals: ReadonlyMap<GroupId, Reference>;
+  /** The highest numbers of each group in all earlier clusters. */
+  private readonly issued = new Map<GroupId, { readonly revision: number; readonly leaseSequence: number }>();
+
+  constructor(
+    private readonly cluster: WholeCluster,
+    private readonly file: Uint8Array,
+  ) {
+    this.originals = new Map(Array.from(cluster.groups.all, ({ group, reference }) => [group, reference]));
   }
-  for (const host of cluster.hosts) host.disk.restore(groups);
-  cluster.onBackup = (name) => check(false, "U15", () => `the restored cluster wrote ${name} to the old target`);
-  cluster.start();
+
+  /** False if a wrong clock has begun an epoch in the future, after which a second restore may repeat numbers. */
+  get isClockAhead(): boolean {
+    const { cluster } = this;
+    return [...cluster.groups.all].every(({ reference }) => reference.store.revision < 1000 * cluster.wallTime());
+  }
+
+  /** `restoredAt` is the time of the restore; null gives each node another recent time. */
+  async replaceCluster(restoredAt: number | null): Promise<void> {
+    const { cluster } = this;
+    const membership = await stopCluster(cluster);
+    for (const { group, reference } of cluster.groups.all) this.issued.set(group, reference.store);
+    const restore = (id: number): Restored =>
+      restoreOf(new BackupFile(fileOfBytes(this.file)), {
+        file: "backup",
+        id,
+        cluster: "sim",
+        membership,
+        token: "",
+        wallTimeMs: restoredAt ?? cluster.wallTime() - 10 * id,
+      });
+    const restored = restore(1);
+    cluster.trace.note(restored.index, () => `the cluster is restored to entry ${restored.index}`);
+    cluster.refound(restored.owner.clusterId, membership);
+    for (const saved of groupsOf(restored)) {
+      const store = new Store();
+      const sink = store.restore(saved.index);
+      saved.copyImage((slice) => sink.push(slice));
+      sink.finish();
+      const { safety, reference, times } = cluster.groups.getOrBootstrap(saved.group, () => membership);
+      const original = this.originals.get(saved.group);
+      assert(original !== undefined, "a restored group was not in the old cluster");
+      safety.beginAfter(saved, store.stateHash());
+      reference.restore(original, saved.index);
+      times.isChecked = false;
+    }
+    for (const host of cluster.hosts) {
+      const own = restore(host.id);
+      check(own.owner.clusterId === restored.owner.clusterId, "U15", () => `n${host.id} has restored another cluster`);
+      host.disk.restore(groupsOf(own));
+    }
+    cluster.onBackup = (name) => check(false, "U15", () => `the restored cluster wrote ${name} to the old target`);
+    cluster.start();
+  }
+
+  /** Checks that the current cluster has issued only higher revisions and lease ids than all earlier clusters. */
+  checkNumbers(): void {
+    for (const { group, reference } of this.cluster.groups.all) {
+      const issued = this.issued.get(group);
+      if (issued === undefined) continue;
+      const saved = reference.stateAt(0);
+      const revision = reference.store.changesAfter(saved.revision)[0]?.revision ?? Infinity;
+      check(revision > issued.revision, "U15", () => `a restore issued revision ${revision} after ${issued.revision}`);
+      for (const { leases } of reference.states)
+        for (const { id, granted } of leases.values()) {
+          const isNew = granted <= saved.leaseSequence || granted > issued.leaseSequence;
+          check(isNew, "U15", () => `a restore issued lease ${id} after ${issued.leaseSequence}`);
+        }
+    }
+  }
+}
+
+function groupsOf(restored: Restored): readonly RestoredGroup[] {
+  return [restored, ...(restored.others ?? [])];
 }

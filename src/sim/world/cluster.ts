@@ -7,7 +7,7 @@ import { type MembershipRequest, type NodeConfig, type NodePorts, Node } from ".
 import { clusterIdBytes, writeLevel } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
 import { ClientHistory } from "../checks/history.ts";
-import { Host, type HostEnvironment } from "./host.ts";
+import { Host, type HostEnvironment, wallTimeAt } from "./host.ts";
 import { healthyConditions, SimNetwork } from "./network.ts";
 import type { Plan } from "../run/plan.ts";
 import { isQuorum, isMajority } from "../checks/quorums.ts";
@@ -77,6 +77,11 @@ export class Cluster implements HostEnvironment {
   /** The checker of the group of `default`. */
   get safety(): Safety {
     return this.groups.of(0).safety;
+  }
+
+  /** What a correct wall clock shows. */
+  wallTime(): number {
+    return wallTimeAt(this.timeline.now);
   }
 
   start(): void {

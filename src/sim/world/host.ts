@@ -6,7 +6,7 @@ import { assert } from "../../lib/assert.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import type { Node } from "../../store/groups/mod.ts";
-import type { GroupId, NodeId, RaftState, EntryId } from "../../raft/mod.ts";
+import type { GroupId, NodeId, RaftState, EntryId, Term } from "../../raft/mod.ts";
 import { between, happens, streamOf } from "../run/random_draws.ts";
 import { describeWrite } from "./describe.ts";
 import { parseSnapshotName, type SnapshotMeta } from "../../storage/mod.ts";
@@ -57,6 +57,11 @@ const imageSliceBytes = 64 * 1024;
 /** Wall clocks run fast, so that a short run records many seconds. */
 const wallRate = 20;
 const wallStartMs = 1e12;
+
+/** What a correct wall clock shows. */
+export function wallTimeAt(now: number): number {
+  return wallStartMs + wallRate * now;
+}
 
 export class Host {
   /** The disk in use. */
@@ -214,7 +219,7 @@ export class Host {
   }
 
   wallTime(): number {
-    return wallStartMs + wallRate * this.environment.timeline.now + this.wallOffsetMs;
+    return wallTimeAt(this.environment.timeline.now) + this.wallOffsetMs;
   }
 
   /** Whether the node stopped correctly: its log is corrupt, or a value is and the node is the only voter. */
@@ -279,6 +284,13 @@ export class Host {
   /** Reports to the node that `peer` refuses connections. */
   reportDown(peer: NodeId): void {
     this.deliver("input", () => this.running.transport.onPeerDown?.(peer));
+  }
+
+  /** Tells the node that a peer is in `term`, as the peer's rejection of a pre-vote does. */
+  reportTerm(group: GroupId, term: Term): void {
+    const envelope = { group, from: this.id + 1, to: this.id, term, directory: 0 };
+    const message = { kind: "RequestPreVoteResponse", ...envelope, granted: false, campaignTerm: 0 } as const;
+    this.deliver("input", () => this.running.transport.onMessage(message));
   }
 
   jumpClock(forwardMs: number): void {

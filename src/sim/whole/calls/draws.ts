@@ -35,8 +35,6 @@ export class Draws {
   /** The state of the session's space when the call is made. */
   readonly store: ReferenceStore;
   readonly startedAt: number;
-  /** The revisions that a restore has skipped end here. */
-  private readonly revisionMin: number;
   private hasOptions = true;
   private chanceMin = 0;
 
@@ -50,7 +48,6 @@ export class Draws {
     const { reference } = session;
     this.reference = reference;
     this.store = reference.store;
-    this.revisionMin = reference.stateAt(0).revision;
     this.startedAt = session.cluster.timeline.now;
   }
 
@@ -128,14 +125,15 @@ export class Draws {
 
   /** Often near an end of the history. */
   revision(): number {
-    const { revision, compactedRevision } = this.store;
-    const near = this.of([revision, compactedRevision, this.random.integer(compactedRevision, revision)]);
-    return Math.max(this.revisionMin, near + this.of([-1, 0, 0, 1]));
+    const { store } = this;
+    const { revision, compactedRevision } = store;
+    const retained = store.revisionBefore(this.random.integer(0, store.writesAfter(compactedRevision)));
+    return Math.max(1, this.of([revision, compactedRevision, retained]) + this.of([-1, 0, 0, 1]));
   }
 
   /** A read now, at a revision, or at a recent time. */
   moment(): { readonly consistency: Consistency; readonly revision?: number; readonly at?: Date } {
-    if (this.chance(0.15) && this.revisionMin === 1)
+    if (this.chance(0.15) && !this.reference.isRestored)
       return { consistency: "linearizable", at: new Date(wallEpochMs + this.startedAt - this.random.integer(0, 3000)) };
     return { consistency: this.consistency(), ...(this.chance(0.3) && { revision: this.revision() }) };
   }

@@ -15,14 +15,12 @@ import type { Host } from "../../world/host.ts";
 import { serverOf } from "../../world/incarnation.ts";
 import { otherSpace } from "../checks/ledger.ts";
 import { Session, type SessionOptions } from "../clients/session.ts";
-import { wallEpochMs } from "../world/platform.ts";
 import { WholeCluster } from "../world/whole_cluster.ts";
 import { SimCryptography } from "./cryptography.ts";
 import { SimNodeTls } from "./node_tls.ts";
 
 export class ManagedCluster extends WholeCluster {
-  readonly wallTime = (): number => wallEpochMs + Math.floor(this.timeline.now);
-  readonly cryptography = new SimCryptography(this.wallTime);
+  readonly cryptography = new SimCryptography(() => this.wallTime());
   /** With the short lifetime, renewals overlap with rotations. */
   readonly certLifetime = pick(streamOf(this.plan.seed, "certificate lifetime"), [8000, certificateLifetimeMsDefault]);
   /** The space in which clients and intruders use keys. */
@@ -46,7 +44,8 @@ export class ManagedCluster extends WholeCluster {
   }
 
   pkiOf(host: Host): PkiDirectory {
-    const { cryptography, wallTime } = this;
+    const { cryptography } = this;
+    const wallTime = (): number => this.wallTime();
     const pki =
       this.directories.get(host) ?? new PkiDirectory("", { files: this.newFiles(host), cryptography, wallTime });
     this.directories.set(host, pki);

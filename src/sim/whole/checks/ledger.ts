@@ -76,8 +76,8 @@ export class Ledger {
     );
     const stamp = entry.kind === "commands" ? payloadStamp(entry.payload) : 0;
     const floors = (this.watchFloors[group] ??= new Map());
-    for (let each = reference.revisionAt(entry.index - 1) + 1; each <= revision; each++)
-      floors.set(each, group === 0 ? stamp : Math.min(stamp, this.revokedFloor));
+    for (const change of reference.store.changesAfter(reference.revisionAt(entry.index - 1)))
+      floors.set(change.revision, group === 0 ? stamp : Math.min(stamp, this.revokedFloor));
   }
 }
 

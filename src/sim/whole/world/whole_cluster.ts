@@ -242,10 +242,15 @@ export class WholeCluster extends Cluster {
       reference.onExpired = (lease) => leaseTimes.onExpired(group, entry.term, lease);
       const { revision } = reference.store;
       super.onApplied(watched, entry, store);
-      if (group === 0 && store.revision > revision && this.isCalm(defaultSpace)) this.checkTime(store);
+      const hasWritten = reference.store.writesAfter(revision) > 0;
+      if (group === 0 && hasWritten && this.isCalm(defaultSpace)) this.checkTime(store);
       ledger.compare(watched, entry, store);
     }
     ledger.record(group, entry, store);
+  }
+
+  override wallTime(): number {
+    return wallEpochMs + Math.floor(this.timeline.now);
   }
 
   /** Without faults, the time of a revision is that of its write. */
