@@ -41,6 +41,37 @@ export const forgettingMutants: readonly Mutant[] = [
     find: "const notes = logs.map(",
     replace: "const notes = logs.filter((log) => lossOf(log) !== null).map(",
   }),
+  lostEnd("a sole voter trusts a space without evidence of its own", {
+    file: forgetting,
+    find: "const notes = logs.map(",
+    replace: "const notes = logs.filter((log) => lossOf(log) !== null || log.note?.partner !== log.hardState.vote).map(",
+  }),
+  lostEnd("the note of a missing log is no evidence", {
+    file: forgetting,
+    find: "(group) => !present.has(group)",
+    replace: "() => false",
+  }),
+  {
+    ...mutant("forgetting: a dropped space counts as lost", {
+      file: notedLog,
+      find: "noteDiscarded(this.notes, groups);",
+      replace: "",
+    }),
+    faults: ["spaces", "crashes", "sudden-crashes"],
+  },
+  {
+    ...mutant("forgetting: a repair ignores the evidence of other spaces", {
+      file: "src/storage/former_log.ts",
+      find: "newNotes.get(group) ?? own.note",
+      replace: "own.note",
+    }),
+    scenario: { file: "test/storage/start_check_test.ts", title: "a repair distrusts every log that it keeps" },
+  },
+  repair("repair ends the floor of a sole voter", {
+    file: repairPlan,
+    find: "Boolean(own.note?.floor) || ",
+    replace: "",
+  }),
   lostEnd("evidence is replaced before the other floors are stored", {
     file: forgetting,
     find: "[false, true]",

@@ -9,7 +9,7 @@ import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
 import type { Script } from "./script.ts";
 
-/** The group of the only space that the scripts create. */
+/** The group of the first space that the scripts create. */
 export const spaceGroup: GroupId = 1;
 
 const attemptsMax = 8;
@@ -106,12 +106,12 @@ export class Director {
     });
   }
 
-  *createSpace(hosts: readonly Host[]): Script {
+  *createSpace(hosts: readonly Host[], group = spaceGroup): Script {
     const founders = idsOf(hosts);
     yield* this.achieve(`create a space on n${founders.join(", n")}`, 0, {
       request: (leader) =>
-        changeSpace(leader, { kind: "create", name: "s", founders, voters: founders, quotaBytes: 0 }),
-      isDone: () => this.leaderOf(spaceGroup) !== null,
+        changeSpace(leader, { kind: "create", name: `s${group}`, founders, voters: founders, quotaBytes: 0 }),
+      isDone: () => this.leaderOf(group) !== null,
     });
   }
 

@@ -10,6 +10,7 @@ import { damageDisk, floorOf, maybeInterruptRefill, recover, repairVictim, runWi
 import { type Lag, OnlyQuorum } from "./only_quorum.ts";
 import type { Script } from "./script.ts";
 import { forSlowPartner, repairFromSlowPartner } from "./slow_partner.ts";
+import { loseOwnSpace } from "./sole_voter.ts";
 
 /** Two, three or five voters. Only the script compacts a log. */
 export function forForgetting({ seed, limits }: Plan): Pick<Plan, "nodes" | "limits"> {
@@ -22,6 +23,7 @@ export function forForgetting({ seed, limits }: Plan): Pick<Plan, "nodes" | "lim
 
 /** The log goes back to an earlier state. The node must notice that by itself, and recover without an operator. */
 export function* loseEnd(cluster: Cluster): Script {
+  if (hasSoleVoter(cluster.plan)) return yield* loseOwnSpace(cluster, { isRepaired: false });
   const director = new Director(cluster, "lost-ends");
   const history = new OnlyQuorum(director, partition(cluster));
   yield* history.play();
@@ -39,7 +41,12 @@ export function forRepairs(plan: Plan): Pick<Plan, "nodes" | "limits"> {
 }
 
 export function playRepair(cluster: Cluster): Script {
-  return hasSlowPartner(cluster.plan) ? repairFromSlowPartner(cluster) : repairLoss(cluster);
+  if (hasSlowPartner(cluster.plan)) return repairFromSlowPartner(cluster);
+  return hasSoleVoter(cluster.plan) ? loseOwnSpace(cluster, { isRepaired: true }) : repairLoss(cluster);
+}
+
+function hasSoleVoter({ seed }: Plan): boolean {
+  return happens(streamOf(seed, "loss of a sole voter"), 0.25);
 }
 
 function hasSlowPartner({ seed }: Plan): boolean {

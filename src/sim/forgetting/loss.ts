@@ -25,7 +25,7 @@ const startCutProbability = 2;
 /** Cuts the victim's power and damages its disk. The disk goes back only to a state that `isAllowed` accepts. */
 export function damageDisk(
   director: Director,
-  { victim, copies, copyAtLag }: OnlyQuorum,
+  { victim, copies, copyAtLag }: Pick<OnlyQuorum, "victim" | "copies" | "copyAtLag">,
   kind: DamageKind,
   isAllowed: (earlier: DiskFiles) => boolean = () => true,
 ): void {
