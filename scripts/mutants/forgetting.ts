@@ -44,7 +44,8 @@ export const forgettingMutants: readonly Mutant[] = [
   lostEnd("a sole voter trusts a space without evidence of its own", {
     file: forgetting,
     find: "const notes = logs.map(",
-    replace: "const notes = logs.filter((log) => lossOf(log) !== null || log.note?.partner !== log.hardState.vote).map(",
+    replace:
+      "const notes = logs.filter((log) => lossOf(log) !== null || log.note?.partner !== log.hardState.vote).map(",
   }),
   lostEnd("the note of a missing log is no evidence", {
     file: forgetting,
@@ -104,6 +105,11 @@ export const forgettingMutants: readonly Mutant[] = [
 `,
     replace: "",
   }),
+  mutant("forgetting: a later write cancels the sync of a vote", {
+    file: notedLog,
+    find: "this.isSyncDue ||=",
+    replace: "this.isSyncDue =",
+  }),
   lostEnd("note of a partner is not synced", {
     file: notedLog,
     find: "      written.partner !== note.partner ||\n",
@@ -156,6 +162,14 @@ export const forgettingMutants: readonly Mutant[] = [
       replace: "",
     }),
     scenario: { file: "test/store/groups/groups_test.ts", title: "a founder elects no leader of that space" },
+  },
+  {
+    ...mutant("forgetting: evidence of a peer ends with the refill", {
+      file: "src/server/health/monitor.ts",
+      find: "({ group }) => !node.spaces.wasRemoved(group))",
+      replace: "({ isRecovered }) => !isRecovered)",
+    }),
+    scenario: { file: "test/server/health/monitor_test.ts", title: "also after the refill" },
   },
   repair("repair keeps a log without a floor", {
     file: repairPlan,

@@ -22,6 +22,11 @@ export class MemoryAcknowledgements implements AcknowledgementStore {
     return this.slots.get(group)?.at(-1) ?? null;
   }
 
+  /** The oldest note that a power failure can leave. */
+  readSynced(group: GroupId): Acknowledgement | null {
+    return this.slots.get(group)?.[0] ?? null;
+  }
+
   write(group: GroupId, note: Acknowledgement): void {
     const versions = this.slots.get(group) ?? [null];
     // A slot of the file has one field for both partners.

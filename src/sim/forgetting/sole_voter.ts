@@ -24,7 +24,9 @@ export function* loseOwnSpace(cluster: Cluster, { isRepaired }: { readonly isRep
   yield* director.raiseLevel();
   yield* director.createSpace([victim]);
   yield* director.write(spaceGroup);
-  const earlier = yield* workElsewhere(director, victim);
+  // A repair fails if the node has lost a space as a whole, and has no other voter for it.
+  const voters = isRepaired || happens(random, 0.5) ? cluster.hosts : [victim];
+  const earlier = yield* workElsewhere(director, victim, voters);
   yield* director.write(spaceGroup);
   damageDisk(director, { victim, copies: [earlier], copyAtLag: null }, "lost end");
   if (isRepaired) yield* repairVictim(director, cast);
@@ -35,10 +37,9 @@ export function* loseOwnSpace(cluster: Cluster, { isRepaired }: { readonly isRep
   mark("floor: node waits");
 }
 
-/** Ends with an election, which syncs the notes. Returns the disk from before that election. */
-function* workElsewhere(director: Director, victim: Host): Script<DiskFiles> {
+/** Creates a second space on `voters`. Ends with an election, which syncs the notes, and returns the disk from before it. */
+function* workElsewhere(director: Director, victim: Host, voters: readonly Host[]): Script<DiskFiles> {
   const { cluster, random } = director;
-  const voters = happens(random, 0.5) ? [victim] : cluster.hosts;
   let earlier = victim.disk.copyFiles();
   // The last state without the second space may differ from the present only by that space.
   const creation = director.createSpace(voters, secondGroup);

@@ -40,6 +40,7 @@ import {
   type SegmentRange,
   type Storage,
 } from "../../storage/mod.ts";
+import { watchNotedVotes } from "../checks/noted_votes.ts";
 import { SegmentReferences } from "../checks/segment_references.ts";
 import type { ValuePlan } from "../run/plan.ts";
 import { ObservedSegments } from "./observed_segments.ts";
@@ -255,6 +256,7 @@ export class SimDisk {
       close: () => undefined,
     };
     const log = new NotedLog(segments === null ? storage : new SegmentedLog(storage, segments), notes);
+    watchNotedVotes(log, notes);
     memory.onPersisted = (group: GroupId, seq: number) => {
       storage.onPersisted(group, seq);
       if (happens(this.options.cuts, checkpointShare)) log.onCheckpoint();

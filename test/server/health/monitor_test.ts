@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { decodeReport, encodeReport, type Report } from "../../../src/server/health/report.ts";
 import { encoded, groups, PolicyCluster, put, team } from "../../service/policy_cluster.ts";
 import { TestCluster } from "../../store/groups/cluster.ts";
+import { SpacesCluster } from "../../store/groups/spaces_cluster.ts";
 import { alarmsOf, monitor } from "./monitored_cluster.ts";
 
 const quiet: Report = {
@@ -20,8 +21,8 @@ const quiet: Report = {
 const alarm = (kind: string, node: number) => ({ kind, node, message: "" });
 
 /** Node 1 leads `default` and follows in `team`. The test writes the reports of its peers. */
-function scene(options = {}) {
-  const [cluster, saved, sent] = [new PolicyCluster(), [], []];
+function scene(options = {}, cluster = new PolicyCluster()) {
+  const [saved, sent] = [[], []];
   const node = cluster.node(1);
   const transport = monitor(cluster, 1, { saveQuarantine: (quarantine) => saved.push(quarantine), ...options });
   for (const id of [2, 3]) {
@@ -79,10 +80,31 @@ for (const [space, group] of Object.entries(groups)) {
     expect(node.ledGroups).toEqual([]);
     cluster.until(() => node.view(0).leader !== null && node.view(group).leader !== null);
     cluster.put(cluster.node(node.view(group).leader), "key", "value", group);
+    cluster.until(() => node.hostedGroups.every((each) => node.inspect(each).floor === null));
     cluster.settle();
     expect(state()).toEqual([[], "current", true]);
   });
 }
+
+test("P18 a node tells a process of its short log, also after the refill", () => {
+  const { cluster, receive, nextReport } = scene();
+  receive(2, { logs: [[0, 0, 9]] });
+  cluster.advance(10);
+  receive(2, { process: 21, boot: 6, logs: [[0, 8, 9]] });
+  expect(nextReport()).toMatchObject({ alarms: [], truncated: [21] });
+});
+
+test("P18 the evidence of a peer stops a sole voter, unless it concerns an earlier process", () => {
+  const { cluster, node, health, receive } = scene({}, new SpacesCluster({ nodes: 3 }));
+  const solo = cluster.create("solo", [1]);
+  cluster.putIn(solo, "key", "value");
+  receive(2, { truncated: [7], alarms: [{ ...alarm("ROLLBACK", 1), cause: "log_incomplete" }] });
+  expect(node.inspect(solo).floor).toBeNull();
+  receive(2, { truncated: [1] });
+  cluster.advance(10 * cluster.limits.electionTimeoutMs);
+  expect(node.ledGroups).not.toContain(solo);
+  expect(health.status().alarms[0].message).toMatch(/in space solo .* has no other voter/);
+});
 
 test("a rollback quarantines only the named process, and a recorded quarantine applies at once", () => {
   const { saved, receive } = scene();
