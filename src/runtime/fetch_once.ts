@@ -1,7 +1,8 @@
 /**
- * Sends one HTTP request exactly once, on its own connection. Bun's `fetch` does this with `Connection: close`. Deno's
- * `fetch` resends a request of any method if the connection drops before the response starts, and like that of Node.js
- * it rejects the ports that browsers block. Those two runtimes use `node:http` instead.
+ * Sends one HTTP request exactly once, on a new connection. Bun's `fetch` resends a request only on a connection from its
+ * pool, which the application shares, so the request stays out of that pool. Deno's `fetch` resends a request of any method
+ * if the connection drops before the response starts, and like that of Node.js it rejects the ports that browsers block.
+ * Those two runtimes use `node:http` instead, with an agent for each request.
  */
 import type { IncomingMessage } from "node:http";
 import { onNode } from "../lib/on_node.ts";
@@ -24,16 +25,19 @@ export interface SingleRequest {
 /** The options of an agent that connects directly. With `NODE_USE_ENV_PROXY`, Deno's agents read the proxy variables. */
 export const withoutProxy: object = { proxyEnv: {} };
 
+/** `Connection: close` does not keep a request from a pooled connection, and HTTP/2 ignores `keepalive`. */
+const newConnectionOnBun = { keepalive: false, protocol: "http1.1" } as const;
+
 /**
  * Resolves as soon as the response starts, and follows no redirects. `url` starts with `http://` even with TLS. Rejects
  * with an error that `classifyFetchFailure` understands.
  */
 export function fetchOnce(url: string, { tls = null, ...request }: SingleRequest): Promise<Response> {
-  const headers = { ...request.headers, Connection: "close" }; // Bun would retry on a dead keep-alive connection
+  const headers = { ...request.headers, Connection: "close" };
   if (onNode || "Deno" in globalThis) return fetchByNode(url, { ...request, headers }, tls);
   const [target, connection] = pinnedOnBun({ url: tls === null ? url : withTls(url), headers, tls }, request.address);
   // Through a forward proxy, an unsent request would look like a lost one.
-  const options = { ...request, ...connection, redirect: "manual", proxy: false } as const;
+  const options = { ...request, ...connection, ...newConnectionOnBun, redirect: "manual", proxy: false } as const;
   return fetch(target, options);
 }
 

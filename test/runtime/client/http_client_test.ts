@@ -207,6 +207,17 @@ describe("a write", () => {
     });
   });
 
+  test("is not retried by the runtime on a connection that the application's fetch has left open", async () => {
+    const react = ({ method }: Received): Reaction => (method === "GET" ? ok({}) : "cut");
+    await withServers([readyNode(react)], async (node) => {
+      for (const method of ["PUT", "DELETE", "POST", "PATCH"] as const) {
+        await Promise.all(Array.from({ length: 4 }, async () => (await fetch(`http://${node.endpoint}/own`)).text()));
+        expect((await rejection(client([node.endpoint]).write({ ...put, method }))).applied).toBe("unknown");
+        expect(node.requests.filter((request) => request.startsWith(method))).toHaveLength(1);
+      }
+    });
+  });
+
   test("sends the node a timeout within both the deadline and the node's limit", async () => {
     const seen: number[] = [];
     const react = ({ headers }: Received): Reaction => {
