@@ -162,6 +162,16 @@ test("a shell does not send the password of the current context to the endpoints
     expect(received()).toEqual([basic("bob:typed")]);
   }));
 
+test("a shell does not send the password of its context to a list with one endpoint of another cluster", () =>
+  withSite(async ({ HOME, run, local, remote, received }) => {
+    await run(`PROA_PASSWORD=secret proa context add remote -e ${remote} --user ada`);
+    const stdin = `get a -e ${local},${remote}\n`;
+    await executable(["shell"], { env: { HOME }, stdin });
+    expect(received()).toEqual([]);
+    await executable(["shell", "--user", "bob:typed"], { env: { HOME }, stdin });
+    expect(received()).toEqual([basic("bob:typed")]);
+  }));
+
 const noTerminal = missing(["script"]);
 
 test.skipIf(noTerminal !== null)(`a shell asks again for the password of another cluster${leftOut(noTerminal)}`, () =>
