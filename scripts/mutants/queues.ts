@@ -2,11 +2,17 @@
 import { type Mutant, mutant, wholeMutant } from "./mutant.ts";
 
 const order = "src/store/creation_order.ts";
+const search = "src/store/creation_search.ts";
+const cache = "src/store/order_cache.ts";
 const queries = "src/store/queue_queries.ts";
 const turns = "src/service/watch/waiting_turns.ts";
 
 export const queueMutants: readonly Mutant[] = [
-  mutant("queue: one key too many has its turn", { file: queries, find: "}) < holders", replace: "}) <= holders" }),
+  mutant("queue: one key too many has its turn", {
+    file: queries,
+    find: "matches < holders",
+    replace: "matches <= holders",
+  }),
   mutant("queue: a key that was created again keeps its turn", {
     file: queries,
     find: "rows.createRevision(row) !== token || ",
@@ -14,13 +20,13 @@ export const queueMutants: readonly Mutant[] = [
   }),
   mutant("queue: a cached order keeps a deleted key", {
     file: order,
-    find: "if (isDelete) creations.delete(creation);\n        else ",
-    replace: "if (!isDelete) ",
+    find: "if (change.isDelete) this.creations.delete(change.creation);\n      else ",
+    replace: "if (!change.isDelete) ",
   }),
   mutant("queue: a cached order misses compacted changes", {
     file: order,
-    find: "const backlog = changeCount - (order?.changeCount ?? 0);",
-    replace: "const backlog = Math.min(history.length, changeCount - (order?.changeCount ?? 0));",
+    find: "order.isCompacted || ",
+    replace: "",
   }),
   mutant("queue: a deleted key is missing at the revision of its creation", {
     file: order,
@@ -32,6 +38,62 @@ export const queueMutants: readonly Mutant[] = [
     find: "b.created - a.created || this.past.compare(a, b)",
     replace: "this.past.compare(b, a)",
   }),
+  mutant("queue: a scan returns the newest keys of one revision in descending order", {
+    file: search,
+    find: "sign * (created - other.created) >= 0",
+    replace: "sign * (created - other.created) > 0",
+  }),
+  mutant("queue order: its bounds do not count as memory", {
+    file: order,
+    find: "orderBytes.fixed + boundsBytes +",
+    replace: "orderBytes.fixed +",
+  }),
+  mutant("queue order: the cache counts nothing", {
+    file: cache,
+    find: "this.uses.set(order, { bytes, at });\n    this.bytes += bytes;",
+    replace: "this.uses.set(order, { bytes: 0, at });",
+  }),
+  mutant("queue order: the cache exceeds its limit", {
+    file: cache,
+    find: "if (this.bytes > othersBytesMax) {",
+    replace: "if (false) {",
+  }),
+  mutant("queue order: is built in one step", {
+    file: order,
+    find: "if (!budget.spendAndCheck(1 + versions.takeSkipped())) return true;",
+    replace: "if (budget.spendAndCheck(1 + versions.takeSkipped()) || true) return true;",
+  }),
+  mutant("queue order: is updated in one step", {
+    file: order,
+    find: "if (budget.isSpent) return false;",
+    replace: "",
+  }),
+  mutant("queue order: a range without one is scanned in one step", {
+    file: search,
+    find: "if (!budget.spendAndCheck(1 + versions.takeSkipped())) return true;",
+    replace: "if (budget.spendAndCheck(1 + versions.takeSkipped()) || true) return true;",
+  }),
+  wholeMutant("queue order: stays although no query uses it", {
+    file: cache,
+    find: " || now - usedAt >= unusedOrderMs.dropped",
+    replace: "",
+  }),
+  {
+    ...mutant("queue order: displaces an order that is in use", {
+      file: cache,
+      find: " && at - usedAt >= unusedOrderMs.yields",
+      replace: "",
+    }),
+    scenario: { file: "test/store/creation_order_test.ts", title: "do not displace each other" },
+  },
+  {
+    ...mutant("queue order: keeps its memory under pressure", {
+      file: "src/server/health/memory_capacity.ts",
+      find: "Math.min(Math.max(room, keptBytes), orderLimits.share",
+      replace: "Math.min(orderLimits.share",
+    }),
+    scenario: { file: "test/server/health/capacity_test.ts", title: "orders by creation" },
+  },
   wholeMutant("queue: a poll that ends does not wake the next", {
     file: turns,
     find: "else if (wasFirst) this.wakeFirst(queue);",

@@ -71,6 +71,8 @@ export const markNames = [
   "store: entry applied in slices",
   "store: entry waits for the disk",
   "store: extent reused during a load",
+  "store: no room for the order of a queue",
+  "store: queue ordered in slices",
   "store: queue read before a deletion",
   "store: queue updated from the history",
   "store: segment reclaimed",

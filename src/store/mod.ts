@@ -7,7 +7,8 @@
  *     query_executor.ts   the queries of one request, in order
  *     queries.ts          gets and key history; range_page.ts: listings; changes.ts: watches; lease_queries.ts
  *     range_history.ts    the changes of a range, from the newest revision to the oldest
- *     queue_queries.ts    keys in the order of their creation, for locks; creation_order.ts caches that order
+ *     queue_queries.ts    keys in the order of their creation, for locks; creation_search.ts finds them
+ *     creation_order.ts   the order of one range; order_cache.ts limits the memory of all orders
  *     long_read.ts        requests that take several slices
  *     value_prefetch.ts   the values on disk that commands will read
  *     store_files.ts      checkpoints and segments; reclaimer.ts frees the space of dropped values
@@ -37,6 +38,7 @@ export type { LeaseClock } from "./lease_queries.ts";
 export type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 export type { LongRead } from "./long_read.ts";
 export { ValueCache, type ValueLoad, type ValueStorage } from "./memory/mod.ts";
+export { OrderCache } from "./order_cache.ts";
 export type { CursorRange, RangeCursor } from "./range_cursor.ts";
 export { Records } from "./records.ts";
 export { Spaces, spacesMax } from "./spaces.ts";

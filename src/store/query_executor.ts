@@ -2,10 +2,12 @@
 import { assert, unreachable } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import {
+  type CreatedQuery,
   type HistoryFilter,
   type Query,
   QueryCursor,
   type RangeQuery,
+  type TurnQuery,
   writeAliasesResponse,
   writeGetResponse,
   writeRevisionAtResponse,
@@ -13,9 +15,11 @@ import {
   writeTimesResponse,
 } from "../wire/mod.ts";
 import { serveChanges } from "./changes.ts";
+import { CreationSearch } from "./creation_search.ts";
 import type { KeySpace } from "./key_space.ts";
 import { serveLease, serveLeases, type LeaseClock } from "./lease_queries.ts";
 import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
+import type { OrderCache } from "./order_cache.ts";
 import { serveCount, serveGet, serveHistory, isReadable, serveLastWrite } from "./queries.ts";
 import { serveCreated, serveTurn } from "./queue_queries.ts";
 import { serveRangeHistory } from "./range_history.ts";
@@ -40,6 +44,8 @@ export interface ReadOptions {
   readonly budget?: WorkBudget;
   /** The memory for the responses; unlimited by default. */
   readonly room?: ReadRoom | undefined;
+  /** The memory for orders by creation; none by default. */
+  readonly orders?: OrderCache | undefined;
   /** Called with the revision from which a watcher has read changes. */
   readonly onChanges?: (revision: number) => void;
 }
@@ -75,6 +81,8 @@ export class QueryExecutor {
   private hasQuery: boolean;
   /** The incomplete page of the current query. */
   private page: RangePage | null = null;
+  /** The incomplete search of the current query. */
+  private search: CreationSearch | null = null;
 
   constructor(
     queries: Uint8Array,
@@ -204,16 +212,28 @@ export class QueryExecutor {
         if (serveCount(keys, query, responses, budget)) onPage?.(query.revision ?? keys.revision);
         break;
       case "created":
-        serveCreated(keys, query, responses, { budget, bytesMax: options.room?.pageBytesMax });
-        break;
       case "turn":
-        serveTurn(keys, query, responses, budget);
+        if (!this.serveQueue(query, keys, options)) return "unfinished";
         break;
       default:
         unreachable(query);
     }
     if (!this.query.isGet) budget.spend(1 + encodingCost(responses.length - start) + keys.versions.takeSkipped());
     return "answered";
+  }
+
+  /** Returns whether the response is written. */
+  private serveQueue(query: CreatedQuery | TurnQuery, keys: ReadableKeys, options: ReadOptions): boolean {
+    const { onPage, budget = unlimited, room, orders: cache } = options;
+    const search = this.search ?? new CreationSearch();
+    const slice = { search, budget, cache, bytesMax: room?.pageBytesMax };
+    const isComplete =
+      query.kind === "turn"
+        ? serveTurn(keys, query, this.responses, slice)
+        : serveCreated(keys, query, this.responses, slice);
+    this.search = isComplete ? null : search;
+    if (!isComplete && query.kind === "created" && query.revision !== null) onPage?.(query.revision);
+    return isComplete;
   }
 
   private serveRange(query: RangeQuery, keys: ReadableKeys, options: ReadOptions): ReadStatus {

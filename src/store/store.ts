@@ -68,7 +68,10 @@ export class Store implements KeyValueStore {
   }
 
   private adopt(state: StoreState): void {
-    if (state !== this.state) this.large?.retire();
+    if (state !== this.state) {
+      this.large?.retire();
+      this.state.keys.creationOrders.close();
+    }
     this.state = state;
     this.files = this.large === null ? null : new StoreFiles(state, this.large);
   }
@@ -456,6 +459,7 @@ export class Store implements KeyValueStore {
 
   close(): void {
     for (const state of [this.state, this.restoring]) state?.keys.versions.large?.retire();
+    this.state.keys.creationOrders.close();
   }
 }
 

@@ -22,7 +22,7 @@ export const createdLimitMax = 128;
 
 /**
  * A node orders a range of at most this many keys, and looks back over at most this many changes. That bounds the time
- * for which it does not serve its peers.
+ * for which other long reads wait.
  */
 export const orderedKeysMax = 100_000;
 

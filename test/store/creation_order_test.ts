@@ -4,7 +4,8 @@ import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { pick } from "../../src/sim/run/random_draws.ts";
-import { Store } from "../../src/store/mod.ts";
+import { OrderCache, Store } from "../../src/store/mod.ts";
+import { unusedOrderMs } from "../../src/store/order_cache.ts";
 import { WorkBudget } from "../../src/store/work.ts";
 import {
   keyText,
@@ -15,7 +16,7 @@ import {
   writeCreatedQuery,
   writeTurnQuery,
 } from "../../src/wire/mod.ts";
-import { apply, applyOne, bytes, compact, del, delRange, lease, put, range, read } from "./driver.ts";
+import { apply, applyOne, bytes, compact, del, delRange, lease, put, range } from "./driver.ts";
 
 const queue = { start: bytes("q/"), end: bytes("q0") };
 const oldest = {
@@ -28,11 +29,30 @@ const oldest = {
   keysOnly: false,
 };
 
-const created = (store: Store, query = {}) =>
-  readCreatedResponse(read(store, written(writeCreatedQuery, { ...oldest, ...query })));
+const roomy = new OrderCache(() => 0, 2 ** 30);
+
+/** Serves `queries` in slices of `keysMax`, and calls `between` after each. Also returns the cost of each slice. */
+function sliced(store: Store, queries: Uint8Array, { orders = roomy, keysMax = Infinity, between = () => {} } = {}) {
+  const read = store.longRead(queries);
+  const responses = new ByteWriter();
+  const costs: number[] = [];
+  for (;;) {
+    const budget = new WorkBudget(keysMax);
+    const status = read.step(responses, { clock: null, responsesBytesMax: Infinity, budget, orders });
+    costs.push(budget.total);
+    if (status === "answered") return { reader: new ByteReader(responses.peek()), costs };
+    expect(status).toBe("unfinished");
+    between();
+  }
+}
+const queryOf = (query = {}) => written(writeCreatedQuery, { ...oldest, ...query });
+const created = (store: Store, query = {}, options = {}) =>
+  readCreatedResponse(sliced(store, queryOf(query), options).reader);
+const costOf = (store: Store, query: object, options: object): number =>
+  sliced(store, queryOf(query), options).costs.reduce((sum, cost) => sum + cost);
 const turn = (store: Store, key: string, query: object) =>
   readTurnResponse(
-    read(store, written(writeTurnQuery, { ...queue, key: bytes(key), lease: null, holders: 1, ...query })),
+    sliced(store, written(writeTurnQuery, { ...queue, key: bytes(key), lease: null, holders: 1, ...query })).reader,
   ).turn;
 const shown = ({ key, state }) =>
   `${keyText(key)}=${keyText(state.value)} ${state.createRevision} ${state.modRevision}`;
@@ -69,7 +89,13 @@ test("the oldest and newest keys equal those of a listing, at any revision and a
     const matches = items
       .filter(({ state }) => state.createRevision >= query.createdMin && state.createRevision <= query.createdMax)
       .toSorted((a, b) => sign * (a.state.createRevision - b.state.createRevision));
-    const found = created(store, query);
+    // Between the slices, keys change and other queries advance the shared order.
+    const between = (): void => {
+      applyOne(store, pick(random, commands.slice(0, -1))());
+      if (random.integer(0, 9) === 0) created(store);
+    };
+    const orders = pick(random, [roomy, roomy, roomy, new OrderCache(() => 0, 0)]);
+    const found = created(store, query, { orders, between, keysMax: pick(random, [7, 20, Infinity, Infinity]) });
     expect([found.count, found.matches, found.items.map(shown)]).toEqual([
       items.length,
       matches.length,
@@ -102,13 +128,86 @@ test("a handover takes the same work in a long queue as in a short one", () => {
     created(store);
     for (let turns = 0; turns < 20; turns++) {
       const responses = new ByteWriter();
-      store.read(written(writeCreatedQuery, oldest), responses, { clock: null, responsesBytesMax: 1000, budget });
+      store.read(queryOf(), responses, { clock: null, responsesBytesMax: 1000, budget, orders: roomy });
       const [{ key }] = readCreatedResponse(new ByteReader(responses.peek())).items;
       apply(store, del(key), put(key, ""), compact(store.revision - 5));
     }
     return budget.total;
   };
   expect(workOf(5000)).toBe(workOf(50));
+});
+
+test.each([
+  ["with", 2 ** 30],
+  ["without", 0],
+])("a long range is read in slices %s room for its order", (_, bytesMax) => {
+  const store = new Store();
+  fill(store, 5000);
+  const options = { orders: new OrderCache(() => 0, bytesMax), keysMax: 100 };
+  const { costs } = sliced(store, queryOf(), options);
+  apply(store, delRange("q/1", "q/3"));
+  costs.push(...sliced(store, queryOf(), options).costs);
+  expect([costs.length > 70, Math.max(...costs) < 105]).toEqual([true, true]);
+});
+
+test("concurrent queries share the work on an order", () => {
+  const store = new Store();
+  fill(store, 5000);
+  const options = { clock: null, responsesBytesMax: 1000, orders: new OrderCache(() => 0) };
+  const budget = new WorkBudget();
+  let reads = Array.from({ length: 10 }, () => store.longRead(queryOf()));
+  while (reads.length > 0)
+    reads = reads.filter((read) => {
+      budget.begin(100);
+      return read.step(new ByteWriter(), { ...options, budget }) !== "answered";
+    });
+  expect(budget.total).toBeLessThan(5100);
+});
+
+test("nested ranges whose orders do not fit together do not displace each other, until one is unused", () => {
+  const store = new Store();
+  fill(store, 5000);
+  let now = 0;
+  const orders = new OrderCache(() => now, 1e6);
+  const areCached = (ends: readonly string[]) => ends.map((end) => costOf(store, { end: bytes(end) }, { orders }) < 10);
+  expect(areCached(["q0", "q1", "q2"])).toEqual([false, false, false]);
+  for (; now < 3 * unusedOrderMs.dropped; now += 1000)
+    expect(areCached(["q0", "q1", "q2"])).toEqual([true, true, false]);
+  now += unusedOrderMs.yields;
+  expect(areCached(["q1", "q2", "q2", "q1"])).toEqual([true, false, true, true]);
+});
+
+test("the orders of all stores count against one limit with their bounds, and go when they are unused", () => {
+  let now = 0;
+  const orders = new OrderCache(() => now, 100_000);
+  for (const store of [new Store(), new Store(), new Store()]) {
+    fill(store, 20);
+    for (let at = 0; at < 6; at++)
+      expect(created(store, { end: bytes(`q0${"!".repeat(8000)}${at}`) }, { orders }).count).toBe(20);
+  }
+  const kept = [...orders.orders].length;
+  expect([kept > 6, orders.bytes > 8000 * kept, orders.bytes <= 100_000]).toEqual([true, true, true]);
+  now = unusedOrderMs.dropped;
+  orders.trimTo(100_000);
+  expect([orders.bytes, [...orders.orders]]).toEqual([0, []]);
+});
+
+test.each(["release", "close"] as const)("a store returns the memory of its orders on %s", (end) => {
+  const store = new Store();
+  const orders = new OrderCache(() => 0);
+  fill(store, 20);
+  created(store, {}, { orders });
+  expect(orders.bytes).toBeGreaterThan(0);
+  store[end]();
+  expect(orders.bytes).toBe(0);
+});
+
+test("a query ends although its order is dropped after every slice", () => {
+  const store = new Store();
+  fill(store, 500);
+  const orders = new OrderCache(() => 0);
+  const between = (): void => [0, 1e6].forEach((bytesMax) => orders.trimTo(bytesMax));
+  expect(created(store, {}, { orders, between, keysMax: 100 }).count).toBe(500);
 });
 
 test("a range beyond the limit, and values beyond a page, are left to a listing", () => {

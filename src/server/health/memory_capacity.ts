@@ -36,6 +36,8 @@ const historyShares = { pressure: 0.9, kept: 0.05 };
 const keptResponsesShare = 1 / 32;
 /** The cache fills the budget up to the first share, and keeps the second however much the keys take. */
 const cacheShares = { filled: 0.8, kept: 0.02 };
+/** The orders by creation come before the values, but take at most this much of the budget. */
+const orderLimits = { share: 1 / 4, bytesMax: 256 * mebibyte };
 /** The memory alarm clears at this share of the threshold that raised it. */
 const clearingShare = 0.95;
 /** Above this share of the limit, the alarm names the responses that are stored for repeated requests. */
@@ -76,7 +78,7 @@ export class MemoryCapacity {
   private work: WorkInFlight = { usedBytes: 0, peakBytes: 0 };
 
   constructor(
-    private readonly node: Pick<Node, "id" | "hostedGroups" | "storeOf" | "releaseRetained">,
+    private readonly node: Pick<Node, "id" | "hostedGroups" | "storeOf" | "releaseRetained" | "orders">,
     private readonly resources: MemoryResources,
   ) {
     this.limitBytes = resources.readMemoryLimit();
@@ -201,8 +203,9 @@ export class MemoryCapacity {
     const retained = totalOf(this.node, (memory) => memory.retained);
     if (retained > 0 && (used + retained > budget || isDiskLow))
       for (const group of this.node.hostedGroups) this.node.releaseRetained(group);
+    const { bytes: orderBytes } = this.node.orders;
     this.sizeCache(used + retained);
-    const awaitsCache = this.alarm === null && this.isCacheShrinking;
+    const awaitsCache = this.alarm === null && (this.isCacheShrinking || orderBytes > this.node.orders.bytesMax);
     cache.trim();
     const low = `is low on memory (limit ${sizeText(limit)})`;
     // The alarm is postponed while the cache shrinks or compiled code is freed, but the history must not go meanwhile.
@@ -261,12 +264,15 @@ export class MemoryCapacity {
     });
   }
 
-  /** The cache leaves room for as much work in flight as there was recently. */
+  /** Sizes the caches of orders and of values. They leave room for as much work in flight as there was recently. */
   private sizeCache(usedBytes: number): void {
     const { limitBytes: limit, storeBytesMax: budget } = this;
     const residentRoom = residentShares.cache * limit - this.uncachedBytesMin - this.work.peakBytes;
     const room = Math.min(cacheShares.filled * budget - usedBytes, residentRoom);
-    this.resources.cache.bytesMax = Math.max(room, cacheShares.kept * budget);
+    const keptBytes = cacheShares.kept * budget;
+    const { orders } = this.node;
+    orders.trimTo(Math.min(Math.max(room, keptBytes), orderLimits.share * budget, orderLimits.bytesMax));
+    this.resources.cache.bytesMax = Math.max(room - orders.bytes, keptBytes);
   }
 
   /** The resident memory that counts for the alarm. Collects garbage first if that is due. */
@@ -290,7 +296,7 @@ export class MemoryCapacity {
     const { node, limitBytes, alarmBytes, excessBytes, isCacheShrinking } = this;
     const { usedBytes, peakBytes } = this.work;
     const residentBytes = this.resources.residentBytes();
-    const cachedBytes = totalOf(node, ({ cached }) => cached);
+    const cachedBytes = totalOf(node, ({ cached }) => cached) + node.orders.bytes;
     const storedBytes = totalOf(node, storedBytesOf);
     this.uncachedBytesMin = Math.min(this.uncachedBytesMin, residentBytes - cachedBytes);
     this.collectedBytes = Math.min(this.collectedBytes, residentBytes - cachedBytes);

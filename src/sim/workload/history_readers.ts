@@ -137,10 +137,11 @@ class HistoryReader {
     }
   }
 
-  /** Most queries repeat one range, so that a node updates its cached order. */
+  /** Most queries repeat one range, so that a node updates its cached order. Long bounds fill its cache. */
   private drawQueueQuery(): CreatedQuery | TurnQuery {
     const { random, cluster } = this;
-    const { start, end } = happens(random, 0.8) ? { start: "a", end: "z" } : drawRange(random, cluster.plan);
+    const allKeys = { start: "a", end: "z".repeat(happens(random, 0.9) ? 1 : random.integer(2, 4000)) };
+    const { start, end } = happens(random, 0.8) ? allKeys : drawRange(random, cluster.plan);
     if (happens(random, 0.3)) return this.drawTurn({ start, end });
     return {
       kind: "created",

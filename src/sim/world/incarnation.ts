@@ -1,4 +1,5 @@
 /** One incarnation of a node, from start to crash: a real node on a simulated machine, checked after each turn. */
+import { checkOrderMemory } from "../checks/order_costs.ts";
 import { checkRestoredStore } from "../checks/restored_store.ts";
 import { textOf, type NodeEvent } from "../../events/mod.ts";
 import type { Node, NodeLimits, NodePorts, NodeConfig } from "../../store/groups/mod.ts";
@@ -18,7 +19,7 @@ import {
   summarizeState,
   type Entry,
 } from "../../raft/mod.ts";
-import { streamOf } from "../run/random_draws.ts";
+import { pick, streamOf } from "../run/random_draws.ts";
 import type { ClockOwner, SimClock } from "./clock.ts";
 import { ObservedStore } from "./observed_store.ts";
 import { SimDatagrams } from "./datagram_transport.ts";
@@ -126,6 +127,8 @@ export class Incarnation {
       },
       this.values,
     );
+    // Without a health monitor, the node would keep its default. The sizes hold no order, one, a few, or all.
+    if (!plan.isWhole) this.node.orders.trimTo(pick(streamOf(plan.seed, `orders ${id}`), [0, 2400, 6000, 1e6, 1e6]));
     trace.note(id, () => `n${id} starts, boot ${this.node.boot}`);
     this.node.events.onEvent((event) => {
       trace.note(event.number, () => `n${id} ${textOf(event)}`);
@@ -143,6 +146,7 @@ export class Incarnation {
       const isExpected = reason === undefined || this.machine.disk.hasCorruptValues || this.machine.disk.hasBitRot;
       check(isExpected, "I14", () => `n${this.machine.id} finds corruption on an intact disk: ${reason}`);
     }
+    checkOrderMemory(this.node.orders);
     const { level } = this.environment.groups.of(0);
     const isAllowed = level >= featureLevels.segments || !this.values.segments.disk.isEnabled;
     check(isAllowed, "V5", () => `n${this.machine.id} uses segments, but the cluster is at level ${level}`);

@@ -1,7 +1,8 @@
 /** The real store, reporting each state that it reaches by applying an entry or restoring an image. */
-import { type ImageSink, Store } from "../../store/mod.ts";
+import { type ImageSink, type ReadOptions, Store } from "../../store/mod.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Entry, GroupId, Index } from "../../raft/mod.ts";
+import { checkingSlice } from "../checks/order_costs.ts";
 import { check } from "../run/violation.ts";
 import { encodeQuery } from "../workload/queries.ts";
 import { openEnd } from "../workload/operations.ts";
@@ -48,6 +49,10 @@ export class ObservedStore extends Store {
     const isSame = visible === null || this.before === null || Buffer.compare(visible, this.before) === 0;
     check(isSame, "P14", () => `a part of entry ${entry.index} is visible before the rest is applied`);
     return false;
+  }
+
+  override read(queries: Uint8Array, into: ByteWriter, options: ReadOptions): ReturnType<Store["read"]> {
+    return checkingSlice({ store: this, queries, responses: into }, options, () => super.read(queries, into, options));
   }
 
   /** The visible contents; null if they cannot be read until the entry is applied. */

@@ -5,7 +5,7 @@
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog, EventData } from "../../events/mod.ts";
 import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, KeyValueStore, ValueLoad } from "../mod.ts";
-import { bytesReadBy, responseBytesOf } from "../mod.ts";
+import { bytesReadBy, OrderCache, responseBytesOf } from "../mod.ts";
 import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
 import type { CommitFloor, GroupId, NodeId, RaftState, Server } from "../../raft/mod.ts";
@@ -52,6 +52,8 @@ export class Node implements NodeService {
   isFounder = false;
   floorObstacle: string | null = null;
   readonly integrity: Integrity;
+  /** The health monitor sets its size. */
+  readonly orders = new OrderCache(() => this.clock.now());
   private readonly options: NodeConfig;
   private readonly transport: Transport;
   private readonly clock: Clock;
@@ -482,6 +484,7 @@ export class Node implements NodeService {
     const { id } = hosted;
     const { machine, snapshotter } = hosted.group;
     this.integrity.add(hosted);
+    machine.orders = this.orders;
     machine.onApplied = (entry) => this.health.onApplied(id, entry);
     machine.onReleased = (memory) => this.health.onReleased(memory);
     machine.compactor.historyBytesMax = () => this.health.roomOf(id).historyBytesMax;

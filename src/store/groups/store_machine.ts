@@ -2,6 +2,7 @@
 import {
   type CursorRange,
   type LongRead,
+  type OrderCache,
   WorkBudget,
   type RangeCursor,
   type ReadOptions,
@@ -95,6 +96,8 @@ export class StoreMachine implements ReplicatedMachine {
   /** Called after each entry has been applied completely. */
   onApplied: (entry: Entry) => void = () => undefined;
   onReleased: (memory: StoreMemory) => void = () => undefined;
+  /** Shared by all groups of the node. */
+  orders: OrderCache | undefined;
   isStuck = false;
   policyFloor: PolicyFloor = { revision: 0 };
   private readonly timeRecorder: TimeRecorder;
@@ -250,8 +253,8 @@ export class StoreMachine implements ReplicatedMachine {
 
   private readOptions(budget: WorkBudget, room: ReadRoom | undefined): ReadOptions {
     const clock = this.leases.isLeading ? this.leases : null;
-    const { onPage, onChanges } = this;
-    return { clock, responsesBytesMax: this.limits.responseBytesMax, onPage, onChanges, budget, room };
+    const { onPage, onChanges, orders } = this;
+    return { clock, responsesBytesMax: this.limits.responseBytesMax, onPage, onChanges, budget, room, orders };
   }
 
   openRange(range: CursorRange): RangeCursor | null {

@@ -1,7 +1,7 @@
 /** What the cache, the history and the alarms do as memory and disk run out. */
 import { expect, test } from "bun:test";
 import { Capacity } from "../../../src/server/health/capacity.ts";
-import { ValueCache } from "../../../src/store/mod.ts";
+import { OrderCache, ValueCache } from "../../../src/store/mod.ts";
 import { DiskStore } from "../../store/disk_store.ts";
 import { compact, del, put } from "../../store/driver.ts";
 import { TestCluster } from "../../store/groups/cluster.ts";
@@ -30,6 +30,7 @@ const nodeWith = (store) => ({
   id: 1,
   hostedGroups: [0],
   snapshottingGroups: [],
+  orders: new OrderCache(clock.now),
   storeOf: () => store,
   compactLog: () => false,
 });
@@ -44,10 +45,11 @@ class Machine {
   collections = 0;
   discards = 0;
   readonly capacity: Capacity;
+  readonly orders = new OrderCache(clock.now);
 
   constructor(readonly subject = new DiskStore()) {
     const { store, cache, segments } = subject;
-    const node = { ...nodeWith(store), compactLog: () => ++this.compactions > 0 };
+    const node = { ...nodeWith(store), orders: this.orders, compactLog: () => ++this.compactions > 0 };
     this.capacity = new Capacity(node, {
       cache,
       clock,
@@ -58,7 +60,7 @@ class Machine {
       },
       shrinkLog() {},
       readMemoryLimit: () => this.limit,
-      residentBytes: () => this.otherBytes + cache.bytes,
+      residentBytes: () => this.otherBytes + cache.bytes + this.orders.bytes,
       collectGarbage: () => this.collections++,
       discardCode: () => void this.discards++,
     });
@@ -77,6 +79,17 @@ class Machine {
     return this;
   }
 }
+
+test("orders by creation take their memory from the cache of values, and yield it without an alarm", () => {
+  const machine = new Machine();
+  const { orders, subject } = machine;
+  const valueBytesMax = subject.cache.bytesMax;
+  const keep = (bytes: number): boolean => orders.keep({ name: "", size: 0, onDropped() {} }, bytes);
+  expect([keep(70_000), keep(10_000)]).toEqual([true, false]);
+  expect([machine.measure(), valueBytesMax - subject.cache.bytesMax]).toEqual([[], 70_000]);
+  machine.otherBytes = 800_000;
+  expect([machine.measure(), orders.bytes, machine.measure()]).toEqual([[], 0, []]);
+});
 
 test("the memory alarm counts keys and the index, but no value that can be evicted", () => {
   const machine = new Machine().fill(100, 20_000);
@@ -335,7 +348,7 @@ function capacityOf(memory, volumes = {}, more = {}): Capacity {
   const empty = new DiskStore().store.memory;
   const storeOf = (group: number) => ({ memory: { ...empty, ...memory(group) } });
   const measure = (folder = "") => ({ available: 1e10, size: 1e10, inodes: null, ...volumes[folder] });
-  const node = { id: 1, hostedGroups: [0, 1], snapshottingGroups: [1], storeOf };
+  const node = { id: 1, hostedGroups: [0, 1], snapshottingGroups: [1], orders: new OrderCache(clock.now), storeOf };
   return capacityWith(node, { disk: { ...unmeasuredDisk, measure }, clock, ...more });
 }
 

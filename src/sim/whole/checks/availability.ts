@@ -93,6 +93,12 @@ export class Availability {
       "I14",
       () => `${leak()} without clients`,
     );
+    const keeper = (): Host | undefined => this.members.find(({ node }) => (node?.orders.bytes ?? 0) > 0);
+    await this.cluster.eventually(
+      () => keeper() === undefined,
+      "I18",
+      () => `n${keeper()?.id} keeps orders by creation without clients`,
+    );
   }
 
   /** Lets one fault of the plan last, and checks the nodes that it does not hit. */

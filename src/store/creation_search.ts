@@ -1,0 +1,91 @@
+/**
+ * Finds the oldest or newest keys of a range in steps, between which entries may be applied. Uses the order of the range
+ * if the node has room for it. Otherwise scans the range, and holds no more keys than it returns.
+ */
+import { successor } from "../lib/key_order.ts";
+import type { CreatedQuery, KeyRange } from "../wire/mod.ts";
+import type { Creation, CreationBounds } from "./creation_order.ts";
+import { noRow } from "./memory/mod.ts";
+import type { OrderCache } from "./order_cache.ts";
+import type { ReadableKeys } from "./readable_keys.ts";
+import type { WorkBudget } from "./work.ts";
+
+/** With a limit of 0, the keys are only counted. */
+export type CreationSelection = KeyRange & CreationBounds & Pick<CreatedQuery, "order" | "limit">;
+
+export interface FoundCreations {
+  /** The number of keys in the range, and of those within the bounds. */
+  readonly count: number;
+  readonly matches: number;
+  readonly first: readonly Creation[];
+}
+
+/** One slice of one query. Without a cache, the range is scanned. */
+export interface SearchSlice {
+  readonly budget: WorkBudget;
+  readonly cache: OrderCache | undefined;
+}
+
+export class CreationSearch {
+  private hasBegun = false;
+  /** The first key that the scan has not visited; null unless the range is being scanned. */
+  private next: Uint8Array | null = null;
+  private readonly scanned = { count: 0, matches: 0, first: [] as Creation[] };
+
+  /**
+   * `keys` must show the same state in each step, and `revision` must be readable in that state. Null if the search exceeds
+   * what a node does for one query.
+   */
+  step(
+    keys: ReadableKeys,
+    revision: number,
+    selection: CreationSelection,
+    { budget, cache }: SearchSlice,
+  ): FoundCreations | "unfinished" | null {
+    if (!this.hasBegun && !keys.creationOrders.isWithinLimit(revision, selection)) return null;
+    if (this.next !== null) return this.scan(keys, revision, selection, budget);
+    // An order that was dropped between two steps might be dropped again, and the search would never end.
+    const request = { revision, newestRevision: keys.revision, mayBuild: !this.hasBegun, budget, cache };
+    this.hasBegun = true;
+    const order = keys.creationOrders.at(selection, request);
+    if (order === "unfinished") return order;
+    if (order === null) return this.scan(keys, revision, selection, budget);
+    return {
+      count: order.count({ createdMin: 0, createdMax: revision }),
+      matches: order.count(selection),
+      first: selection.limit === 0 ? [] : order[selection.order](selection, selection.limit),
+    };
+  }
+
+  private scan(
+    keys: ReadableKeys,
+    revision: number,
+    selection: CreationSelection,
+    budget: WorkBudget,
+  ): FoundCreations | "unfinished" {
+    const { versions, table } = keys;
+    const start = (this.next ??= selection.start);
+    if (budget.isSpent) return "unfinished";
+    keys.scanAt(revision, { start, end: selection.end }, (key, row) => {
+      if (row !== noRow) this.add({ created: versions.rows.createRevision(row), key }, selection);
+      if (!budget.spendAndCheck(1 + versions.takeSkipped())) return true;
+      this.next = successor(table.bytes(key));
+      return false;
+    });
+    return this.next === start ? this.scanned : "unfinished";
+  }
+
+  /** The scan is in key order, so a key follows the earlier keys of its revision. */
+  private add(creation: Creation, { createdMin, createdMax, order, limit }: CreationSelection): void {
+    const { scanned } = this;
+    const { created } = creation;
+    scanned.count++;
+    if (created < createdMin || created > createdMax) return;
+    scanned.matches++;
+    const sign = order === "oldest" ? 1 : -1;
+    const position = scanned.first.findLastIndex((other) => sign * (created - other.created) >= 0) + 1;
+    if (position === limit) return;
+    scanned.first.splice(position, 0, creation);
+    if (scanned.first.length > limit) scanned.first.pop();
+  }
+}
