@@ -5,7 +5,7 @@
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { lineageChange, recoveryChange } from "../service/cluster/lineage.ts";
-import type { Store } from "../store/mod.ts";
+import { sealIn, type Store, unsealing } from "../store/mod.ts";
 import { featureLevels, type Space } from "../wire/mod.ts";
 import type { Survivor } from "./survivor.ts";
 import { imageSlices } from "./backup_reader.ts";
@@ -53,6 +53,7 @@ export function fencedGroups(
   assert(listed === spaces.map(({ space }) => space.id).join(), "the new cluster lists other spaces than it has");
   const states = [main, ...spaces.map(({ survivor }) => survivor)];
   const stores = main.replica === null ? states.map(({ store }) => store) : [];
+  for (const store of stores) if (sealIn(store.records) !== null) store.amend({ records: [unsealing] });
   if (revisionBump === null) requireClock(wallTimeMs);
   else
     for (const store of stores) {

@@ -32,6 +32,7 @@ import {
   rangeResponseBytesMax,
   rulesChangesIn,
   rulesRejection,
+  sealedSpace,
   spaceRejection,
   writeReceipt,
   writeResult,
@@ -42,6 +43,7 @@ import { applyLease, type LeaseOutcome } from "./lease_commands.ts";
 import { firstUnwritable, mayRenew } from "./lease_permissions.ts";
 import { noRow, type Row } from "./memory/mod.ts";
 import { deleteRange } from "./range_delete.ts";
+import { applySeal } from "./seal.ts";
 import type { SessionLimits } from "./sessions.ts";
 import { Spaces } from "./spaces.ts";
 import type { StoreState } from "./store_state.ts";
@@ -185,6 +187,10 @@ function* applyCompoundCommand(
       break;
     case "space":
       changeSpaces(state, command.body(), result);
+      break;
+    case "seal":
+      raiseLevel(state, featureLevels.seals);
+      result.body = encode(sealedSpace, { highest: applySeal(state) });
       break;
     case "as": {
       const { user: name, command: inner } = decodeAsUser(command.body());

@@ -7,6 +7,7 @@ import type { Index } from "../raft/mod.ts";
 import { type CommandCursor, isLeaderCommand, writeResult } from "../wire/mod.ts";
 import { type MutableResult, applyAuthor, applyCommand, applyToKey } from "./commands.ts";
 import { prefetchFor } from "./memory/mod.ts";
+import { sealIn } from "./seal.ts";
 import type { StoreState } from "./store_state.ts";
 import { commandCost, type WorkBudget, type SlicedWork } from "./work.ts";
 import { mark } from "../lib/simulation.ts";
@@ -49,7 +50,11 @@ export function rejectAllAsOutdated(
 
 function rejectAsOutdated(revision: number, result: MutableResult): void {
   mark("write: authorized under an outdated policy");
-  result.status = "rulesChanged";
+  reject("rulesChanged", revision, result);
+}
+
+function reject(status: MutableResult["status"], revision: number, result: MutableResult): void {
+  result.status = status;
   result.revision = revision;
   result.modRevision = 0;
   result.changed = 0;
@@ -88,6 +93,17 @@ export class EntryApplier {
       // Checked for each command, because a command can change the access rules.
       if (state.rules.isOutdated(stamp) && !isLeaderCommand(commands.kind, commands.body())) {
         rejectAsOutdated(state.keys.revision, result);
+        budget.spend(1);
+        if (results !== null) writeResult(results, result);
+        continue;
+      }
+      // The leader's own commands still apply. It would otherwise propose an expiry again and again.
+      if (
+        sealIn(state.records) !== null &&
+        commands.kind !== "seal" &&
+        !isLeaderCommand(commands.kind, commands.body())
+      ) {
+        reject("sealed", state.keys.revision, result);
         budget.spend(1);
         if (results !== null) writeResult(results, result);
         continue;

@@ -23,6 +23,7 @@
  *     leases.ts             leases with the keys attached to them
  *     sessions.ts           responses to requests with an id
  *     spaces.ts             the directory of spaces
+ *     seal.ts               the end of a space that is being removed
  *     records.ts            cluster records
  *     ../auth/rules.ts      the access policy
  *     state_hash.ts       a hash over all of it, used to compare nodes
@@ -41,6 +42,7 @@ export { ValueCache, type ValueLoad, type ValueStorage } from "./memory/mod.ts";
 export { OrderCache } from "./order_cache.ts";
 export type { CursorRange, RangeCursor } from "./range_cursor.ts";
 export { Records } from "./records.ts";
+export { sealIn, unsealing } from "./seal.ts";
 export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";
 export * from "./store.ts";

@@ -37,6 +37,7 @@ import { QueryExecutor, type ReadSource } from "./query_executor.ts";
 import type { Records } from "./records.ts";
 import { compactionDue, type HistoryLimits } from "./compaction_due.ts";
 import { scanCost } from "./scan_cost.ts";
+import { sealIn } from "./seal.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 import { commandCost, WorkBudget } from "./work.ts";
@@ -225,7 +226,8 @@ export class Store implements KeyValueStore {
     if (this.inFlight === null) {
       const commands = checkedCursor(entry);
       const stamp = payloadStamp(entry.payload);
-      if (areSingleKeyCommands(commands.commands, Math.ceil(keysMax / commandCost))) {
+      const isOpen = sealIn(state.records) === null;
+      if (isOpen && areSingleKeyCommands(commands.commands, Math.ceil(keysMax / commandCost))) {
         if (state.rules.isOutdated(stamp)) rejectAllAsOutdated(state, commands, { result, results });
         else applyToKeys(state, commands, { result, results }, budget);
         return true;

@@ -18,7 +18,7 @@ export class StoreState {
   rules: Rules = Rules.none;
   /** The space directory: used only in the group of `default`. */
   spaces: Spaces = Spaces.none;
-  /** Cluster records: used only in the group of `default`. */
+  /** The cluster records in the group of `default`. Another group keeps only its seal here. */
   records: Records = Records.none;
 
   /** `hashSeed` affects only the placement of keys in the hash table. */

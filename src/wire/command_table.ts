@@ -39,6 +39,7 @@ export interface CommandDefinition<T = unknown> {
   /** A follower rejects an entry if and only if a body is malformed. Never change the bytes that a body accepts. */
   readonly body: Codec<T>;
   readonly isDefaultSpaceOnly?: true;
+  readonly isOtherSpaceOnly?: true;
   /** If only the leader may issue this form of the command, the action for the error. Otherwise null. */
   leaderAction?(command: T): string | null;
   /** Checks the limits, both when the command is written and when it is received. Returns null if it is valid. */
@@ -173,6 +174,16 @@ export const commandTable = {
     body: shortText,
     describe: (name) => ({ fields: { author: name || null }, text: `author ${name ? JSON.stringify(name) : "none"}` }),
   }),
+  /** Makes the space reject all later commands of clients, before it is removed. */
+  seal: define({
+    number: 25,
+    level: featureLevels.seals,
+    sender: "root",
+    action: "seal the space",
+    body: fields({}),
+    isOtherSpaceOnly: true,
+    describe: () => ({ fields: {}, text: "seal the space for its removal" }),
+  }),
 } as const satisfies Record<string, CommandDefinition | HandWritten>;
 
 export type CommandKind = keyof typeof commandTable;
@@ -188,6 +199,7 @@ export const writeRecordChanges = writerOf(commandTable.records);
 export const writeTime = writerOf(commandTable.time);
 export const writeEvict = writerOf(commandTable.evict);
 export const writeAuthor = writerOf(commandTable.author);
+export const writeSeal = writerOf(commandTable.seal);
 
 export const decodeCompact = decoderOf(commandTable.compact);
 export const decodeLease = decoderOf(commandTable.lease);
@@ -236,6 +248,8 @@ export function validateDefined(
     return validationFailure("INVALID_REQUEST", `Cannot ${leaderAction}: only the leader may issue this command`);
   if (isDefaultSpaceOnly === true && limits.isOtherSpace === true)
     return validationFailure("INVALID_REQUEST", `Cannot ${action}: only the space default accepts this command`);
+  if (definition.isOtherSpaceOnly === true && limits.isOtherSpace !== true)
+    return validationFailure("INVALID_REQUEST", `Cannot ${action}: the space default cannot be removed`);
   return validateLevel(action, definition.level, limits) ?? definition.validate?.(command, limits) ?? null;
 }
 

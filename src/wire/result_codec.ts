@@ -24,6 +24,7 @@ const statuses = [
   "forbidden",
   "spaceRefused",
   "receipt",
+  "sealed",
 ] as const;
 
 export type ResultStatus = (typeof statuses)[number];
@@ -42,6 +43,7 @@ export interface CommandResult {
    * - `forbidden`: nothing changed, because the user may not write the key in the body. Empty: an unreadable key.
    * - `spaceRefused`: the directory of spaces was not changed; the body gives the reason.
    * - `receipt`: not the result of a command; the body is the origin of a request with an id.
+   * - `sealed`: nothing changed, because the space is being removed. Nodes report it as NO_SPACE.
    */
   readonly status: ResultStatus;
   /** The revision of the store after the command. */
@@ -82,7 +84,13 @@ export function areOutdated(results: Uint8Array): boolean {
   return results[0] === outdated;
 }
 
+/** Whether the commands behind `results` followed the seal of their space. */
+export function areAfterSeal(results: Uint8Array): boolean {
+  return results[0] === sealed;
+}
+
 const outdated = statuses.indexOf("rulesChanged");
+const sealed = statuses.indexOf("sealed");
 
 /** The offset after the `count` results that begin at `start`, as written by {@link writeResult}. */
 export function resultsEnd(results: Uint8Array, start: number, count: number): number {

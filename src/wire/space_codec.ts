@@ -106,6 +106,9 @@ export function levelOfSpaceChange(change: SpaceChange): number {
 /** The result body of a creation. */
 export const createdSpace = fields({ id: u32 });
 
+/** The result body of a seal: the highest revision or lease id that the space has issued. */
+export const sealedSpace = fields({ highest: u53 });
+
 /** Why a change to the directory was rejected. `noSpace`: no space with this id exists, or it was removed. */
 export interface SpaceRejection {
   readonly reason: "exists" | "reserved" | "noSpace" | "tooMany";

@@ -2,19 +2,22 @@
 import { expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { written } from "../../src/lib/byte_writer.ts";
 import { newMembership } from "../../src/raft/mod.ts";
 import { imageSlices } from "../../src/recovery/backup_reader.ts";
 import { restoreBackup, restoreOf } from "../../src/recovery/restore.ts";
 import { isInheritedCa } from "../../src/service/join/inherited_ca.ts";
 import { caRecord } from "../../src/service/join/join_records.ts";
 import { BackupEncoder, BackupFile, fileOfBytes, restoreDirectory } from "../../src/storage/mod.ts";
-import { Store } from "../../src/store/mod.ts";
+import { sealIn, Store } from "../../src/store/mod.ts";
+import { writePayloadHeader, writeSeal } from "../../src/wire/mod.ts";
 import { featureLevels } from "../../src/wire/mod.ts";
 import { commandsWith } from "../cli/in_process.ts";
 import { rejection } from "../helpers/errors.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { groups, PolicyCluster } from "../service/policy_cluster.ts";
+import { reopened } from "../store/driver.ts";
 import { serverOf } from "../store/groups/cluster.ts";
 import { savedSnapshot } from "./saved_spaces.ts";
 
@@ -114,6 +117,17 @@ test("a restore with a clock that is behind the backup stays above its numbers, 
     true,
     false,
   ]);
+});
+
+test("a space that was saved during its removal is restored without its seal", () => {
+  const store = reopened(team.store);
+  const payload = Buffer.concat([written(writePayloadHeader, 0), written(writeSeal, {})]);
+  store.apply({ index: store.appliedIndex + 1, term: 1, kind: "commands", payload, checksum: 0 }, null);
+  expect(sealIn(store.records)).not.toBeNull();
+  const { space } = team;
+  const bytes = savedSnapshot({ group: groups[space], index: store.appliedIndex }, { space }, imageSlices(store));
+  const restored = storesOf(restore({}, [main, { ...team, bytes }]));
+  expect(restored.map(({ records }) => sealIn(records))).toEqual([null, null]);
 });
 
 test("the options of a restore apply to every space", () => {

@@ -106,6 +106,24 @@ const samples: Record<wire.CommandKind, readonly (readonly [(writer: ByteWriter)
       "13000000000f020000000103000000000000000000",
     ],
     [(w) => wire.writeSpaceChange(w, { kind: "remove", id: 1 }), "1300000000050300000001"],
+    [
+      (w) =>
+        wire.writeSpaceChange(w, {
+          kind: "create",
+          name: "s",
+          founders: [1],
+          voters: null,
+          quotaBytes: 0,
+          wallTimeMs: 7,
+        }),
+      "13000000001b010001730001000000010000000000000000000000000000000007",
+    ],
+    [
+      (w) => wire.writeSpaceChange(w, { kind: "remove", id: 1, end: { highest: 7, unconfirmed: [2] } }),
+      "13000000001303000000010000000000000007000100000002",
+    ],
+    [(w) => wire.writeSpaceChange(w, { kind: "founded", id: 1, holders: [2] }), "13000000000b0400000001000100000002"],
+    [(w) => wire.writeSpaceChange(w, { kind: "release", id: 1, nodes: [2] }), "13000000000b0500000001000100000002"],
   ],
   within: [
     [
@@ -123,6 +141,7 @@ const samples: Record<wire.CommandKind, readonly (readonly [(writer: ByteWriter)
   time: [[(w) => wire.writeTime(w, 1_800_000_000), "160000000008000000006b49d200"]],
   evict: [[(w) => wire.writeEvict(w, 5), "1700000000080000000000000005"]],
   author: [[(w) => wire.writeAuthor(w, "ada"), "1800000000050003616461"]],
+  seal: [[(w) => wire.writeSeal(w, {}), "190000000000"]],
 };
 
 /** The first sample of each kind that a payload can hold. */
@@ -177,16 +196,20 @@ test("a request may hold a client's command from its level on, and never a leade
   for (const { kind, level: needed, sender, command } of firstSamples)
     for (let level = 0; level <= supportedLevel; level++) {
       const isAccepted = level >= needed && sender !== "leader" && sender !== "proposer";
-      expect([kind, level, verdict(command, { level }) === "ok"]).toEqual([kind, level, isAccepted]);
+      expect([kind, level, verdict(command, { level, isOtherSpace: kind === "seal" }) === "ok"]).toEqual([
+        kind,
+        level,
+        isAccepted,
+      ]);
     }
 });
 
-test("only the default space accepts changes to users, spaces and records", () => {
+test("only the default space accepts changes to users, spaces and records, and only another space a seal", () => {
   const rejected = firstSamples.filter(
     ({ command }) =>
       verdict(command, { level: supportedLevel }) !== verdict(command, { level: supportedLevel, isOtherSpace: true }),
   );
-  expect(rejected.map(({ kind }) => kind)).toEqual(["rules", "space", "records"]);
+  expect(rejected.map(({ kind }) => kind)).toEqual(["rules", "space", "records", "seal"]);
 });
 
 test("a user without permissions may send only lease commands", () => {
@@ -223,6 +246,7 @@ test("proa log describes every command", () => {
     "time 2027-01-15T08:00:00Z",
     "evict responses up to number 5",
     'author "ada"',
+    "seal the space for its removal",
   ]);
 });
 

@@ -44,6 +44,7 @@ export function eventOfCommand(command: CommandCursor, node: NodeService): Audit
   if (command.kind === "set") return { event: "settings", settings: decodeSettings(command.body()) };
   if (command.kind === "records")
     return { event: "records", names: decodeRecordChanges(command.body()).map(({ name }) => name) };
+  if (command.kind === "seal") return { event: "spaces", change: "remove" };
   if (command.kind !== "space") return null;
   const change = decodeSpaceChange(command.body());
   return spacesEvent("id" in change ? (node.spaces.byId(change.id)?.name ?? `#${change.id}`) : change.name, change);
