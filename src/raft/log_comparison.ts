@@ -36,7 +36,7 @@ export function tickComparison(state: RaftState): void {
   if (floor?.epoch === undefined || now < comparison.requestAt) return;
   comparison.requestAt = now + options.electionTimeoutMs / requestsPerTimeout;
   decide(state);
-  const needsCandidate = comparison.isComplete && !state.mayCampaign;
+  const needsCandidate = comparison.isComplete && !state.mayCampaign && !mayHaveRivals(state);
   for (const to of otherNodes(state)) {
     const end = comparison.logEnds.get(to);
     if (end === undefined) comparison.unanswered.set(to, (comparison.unanswered.get(to) ?? 0) + 1);
@@ -76,14 +76,21 @@ export function emptyLogEnd({ group, from, to }: RequestLogEnd, directory: numbe
 const noEntry: EntryId = { index: 0, term: 0 };
 
 function decide(state: RaftState): void {
-  const { comparison, floor, membership, id } = state;
-  // A log from before the other voters joined would elect this node alone, while they can elect a leader of their own.
-  const isOutgrown = partnerOf(membership, id) === id && floor?.partner !== id;
+  const { comparison, floor, log } = state;
   const isSettled = (node: NodeId): boolean =>
-    comparison.logEnds.has(node) || (!isOutgrown && (comparison.unanswered.get(node) ?? 0) >= silentRequests);
-  comparison.isComplete = state.options.clusterNodes?.() !== null && otherNodes(state).every(isSettled);
+    comparison.logEnds.has(node) || (comparison.unanswered.get(node) ?? 0) >= silentRequests;
+  const wouldLeadRivals = mayHaveRivals(state) && floor !== null && isUpToDate(log.last, floor);
+  comparison.isComplete =
+    state.options.clusterNodes?.() !== null && otherNodes(state).every(isSettled) && !wouldLeadRivals;
   if (state.role.kind !== "follower" && !state.mayCampaign)
     becomeFollower(state, { term: state.term, leader: null }, { reason: "corrupt", from: null });
+}
+
+/** A log from before the other voters joined needs no vote but this node's, while silent voters can elect another leader. */
+function mayHaveRivals(state: RaftState): boolean {
+  const { comparison, floor, membership, id } = state;
+  const isOutgrown = partnerOf(membership, id) === id && floor?.partner !== id;
+  return isOutgrown && !otherNodes(state).every((node) => comparison.logEnds.has(node));
 }
 
 /** The log may have lost the entry that added a member, so the other nodes of the cluster are asked too. */
