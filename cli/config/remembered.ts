@@ -181,6 +181,7 @@ function recordOf(
     has_privileged_port: last?.has_privileged_port,
     backup_to: last?.backup_to,
     peers: last?.peers,
+    level: last?.level,
   };
 }
 

@@ -90,7 +90,7 @@ export function corruptDatabaseText(node: number): string {
 export function refillAdvice(data: string): string {
   return (
     "start any missing voter, and the node recovers by itself. Only if no voter can refill it, give up the " +
-    `writes that no remaining voter has: proa node repair --accept-loss --data ${data}`
+    `writes that no reachable member has: proa node repair --accept-loss --data ${data}`
   );
 }
 
@@ -98,10 +98,13 @@ export function refillAdvice(data: string): string {
 export function awaitedText({
   awaited,
   is_only_voter: isOnlyVoter,
+  is_accepted: isAccepted = false,
 }: {
   readonly awaited: readonly number[];
   readonly is_only_voter: boolean;
+  readonly is_accepted?: boolean | undefined;
 }): string {
   if (awaited.length > 0) return `waits for node ${awaited.join(" and node ")}`;
+  if (isAccepted) return "waits for the node with the newest log to lead";
   return isOnlyVoter ? "has no other voter that could refill it" : "waits for a leader to refill it";
 }

@@ -24,6 +24,8 @@ export interface StartRecord {
   readonly backup_to?: string | undefined;
   /** The service addresses of the other members, for a repair after the loss of `raft.db`. */
   readonly peers?: readonly string[] | undefined;
+  /** The feature level of the cluster, for `--accept-loss` after the loss of the entry that raised it. */
+  readonly level?: number | undefined;
 }
 
 /** Null if there is no record. Throws DATA_CORRUPT. */
@@ -35,7 +37,7 @@ export function readStartRecord(data: string): StartRecord | null {
 /** Requires the lock of the data directory. Throws DATA_CORRUPT or DISK_FAILED. */
 export function updateStartRecord(
   data: string,
-  change: Pick<StartRecord, "has_privileged_port" | "backup_to" | "peers">,
+  change: Pick<StartRecord, "has_privileged_port" | "backup_to" | "peers" | "level">,
 ): void {
   const file = readSecurityFile(data, (json) => json);
   if (!isRecord(file?.["start"])) return;
@@ -45,9 +47,10 @@ export function updateStartRecord(
 
 function isStartRecord(json: unknown): json is StartRecord {
   if (!isRecord(json)) return false;
-  const { version, settings, config = "", overridden = [], peers = [], backup_to: backupTo = "" } = json;
+  const { version, settings, config = "", overridden = [], peers = [], level = 0, backup_to: backupTo = "" } = json;
   const isText = (value: unknown): boolean => typeof value === "string";
   const isTexts = (value: unknown): boolean => isRecord(value) && Object.values(value).every(isText);
   const isList = [overridden, peers].every((list) => Array.isArray(list) && list.every(isText));
+  if (typeof level !== "number") return false;
   return version === 1 && isTexts(settings) && (isText(config) || isTexts(config)) && isList && isText(backupTo);
 }

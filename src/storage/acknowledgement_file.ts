@@ -174,7 +174,7 @@ class Slot {
     view.setFloat64(24, last.term);
     view.setFloat64(32, partner ?? 0);
     view.setFloat64(40, termMin);
-    view.setFloat64(48, floor === null ? 0 : 1);
+    view.setFloat64(48, floor === null ? 0 : (floor.epoch ?? 1));
     view.setFloat64(56, floor?.index ?? 0);
     view.setFloat64(64, floor?.term ?? 0);
     view.setFloat64(72, floor?.lostIndex ?? 0);
@@ -187,12 +187,13 @@ class Slot {
     if (view.getUint32(checksumAt) !== crc32(this.fields, this.seed)) return null;
     const partner = view.getFloat64(32) || null;
     const floor = { index: view.getFloat64(56), term: view.getFloat64(64), lostIndex: view.getFloat64(72), partner };
+    const kind = view.getFloat64(48);
     return {
       hardState: { term: view.getFloat64(0), vote: view.getFloat64(8) || null },
       last: { index: view.getFloat64(16), term: view.getFloat64(24) },
       partner,
       termMin: view.getFloat64(40),
-      floor: view.getFloat64(48) === 0 ? null : floor,
+      floor: kind === 0 ? null : { ...floor, ...(kind > 1 && { epoch: kind }) },
       // Format (0.7.0): the field holds an arbitrary number, and the note of a dropped group is like any other.
       ...(view.getFloat64(80) !== 0 && { mayLackLog: true }),
     };

@@ -135,6 +135,11 @@ export function noteOfRepair(
   return { hardState, last: { index: lastIndex, term: 0 }, partner: floor.partner, floor, termMin: hardState.term + 1 };
 }
 
+/** The same for a group without a log. The note shows no loss, so the floor stays as it is when the group is opened again. */
+export function noteOfMissing(term: number, floor: CommitFloor): Acknowledgement {
+  return { ...noteOfRepair({ hardState: emptyLog.hardState, lastIndex: 0 }, floor), termMin: term + 1 };
+}
+
 /** The last term that the node is known to have entered. */
 export function lastTermOf({ hardState, note, committed }: NotedGroup): number {
   return Math.max(hardState.term, note?.hardState.term ?? 0, note?.termMin ?? 0, committed?.term ?? 0);

@@ -1,5 +1,5 @@
 export * from "./storage.ts";
-export { AcknowledgementFile, acknowledgementFile } from "./acknowledgement_file.ts";
+export { AcknowledgementFile, acknowledgementFile, notesIn } from "./acknowledgement_file.ts";
 export type { Acknowledgement, AcknowledgementStore } from "./acknowledgements.ts";
 export * from "./forgetting.ts";
 export { NotedLog } from "./noted_log.ts";

@@ -1,7 +1,8 @@
-/** Nodes that have lost acknowledged writes, on real files (rules P17 and P18). */
+/** Nodes that have lost acknowledged writes, on real files (rules P17 to P19). */
 import { expect, test } from "bun:test";
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { AcceptedLoss } from "../../src/recovery/accept_loss.ts";
 import { type EmbeddedCluster, withEmbedded } from "../cluster/embedded_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
@@ -53,6 +54,12 @@ function waitsFor(cluster: EmbeddedCluster, id: number, phrase: string): Promise
 
 const valueIn = async (cluster: EmbeddedCluster, space: string) => (await cluster.client(space).get("k"))?.text;
 
+async function accept(cluster: EmbeddedCluster, id: number): Promise<AcceptedLoss> {
+  const { status, stdout, stderr } = await cluster.proa(`node repair --accept-loss --data n${id} --yes --json`);
+  expect(status, stderr).toBe(0);
+  return JSON.parse(stdout);
+}
+
 test("a voter that has lost a write waits for the other holder, also after a restart", () =>
   withEmbedded({ flags }, async (cluster) => {
     await forgetBesideStaleNode(cluster, "team", "truncated");
@@ -77,7 +84,7 @@ test("--accept-loss ends the wait for a voter that is gone, and names the writes
     await waitsFor(cluster, 2, "waits for node 1");
     await cluster.kill(2);
     expect(await cluster.exits(3, "node repair --data n2")).toContain("node 1 must respond");
-    const loss = /space default loses the writes after log entry \d+ .* at least the entries up to \d+/;
+    const loss = /space default loses the writes after log entry \d+, .* at least the entries up to \d+/;
     expect(await cluster.exits(2, "node repair --accept-loss --data n2")).toMatch(loss);
     expect(await cluster.exits(0, "node repair --accept-loss --data n2 --yes")).toMatch(loss);
     expect(await cluster.exits(0, "node repair --accept-loss --data n2")).toContain("nothing was changed");
@@ -138,16 +145,20 @@ test("a single node does not start with a corrupt last write, until that loss is
     expect(await valueIn(cluster, "default")).toBe("old");
   }));
 
-test("an accepted loss does not cover a space that was lost as a whole, which it cannot name", () =>
+test("one accepted loss also covers a space that was lost as a whole, and leaves the others to their leaders", () =>
   withEmbedded({ flags }, async (cluster) => {
     await cluster.restart(2);
     await cluster.caughtUp();
     await cluster.exits(0, "space create solo --voters 2");
-    await cluster.client("solo").put("k", acknowledged);
+    const { revision } = await cluster.client("solo").put("k", acknowledged);
     await loseEnd(cluster, 2, "lost");
-    expect(await cluster.exits(0, "node repair --accept-loss --data n2 --yes")).not.toContain("solo");
+    expect(await accept(cluster, 2)).toMatchObject({
+      accepted: [{ space: "solo", last_index: 0, kept_from: 2 }],
+      refilled: ["default"],
+    });
     cluster.start(2);
-    await waitsFor(cluster, 2, "in space solo (after revision 1), and has no other voter that could refill it");
+    expect((await cluster.client("solo").put("k", "later")).revision).toBeGreaterThan(revision);
+    await cluster.alarmsAre(2, []);
   }));
 
 test("the copy of a running single node needs its loss accepted, and may reuse the id of a space in its notes", () =>
@@ -182,23 +193,85 @@ test("after an accepted loss, a node does not lead alone where it has forgotten 
     await cluster.alarmsAre(1, []);
   }));
 
-test("the only voter of a space gets its lost writes from a learner, and may not give them up", () =>
+/** Node 2 is the only voter of `team`, and has lost a write that its learner, node 1, has. */
+async function forgetBesideLearner(cluster: EmbeddedCluster): Promise<void> {
+  await cluster.exits(0, "space create team --voters 1,2");
+  await cluster.exits(0, "space set team --voters 2");
+  // The indexes of one space say nothing about another.
+  for (let count = 0; count < 30; count++) await cluster.client("team").put("earlier", "");
+  await cluster.restart(2);
+  await cluster.client("team").put("k", acknowledged);
+  expect(await (await cluster.fetch(1, "/v1/spaces/team/kv/k")).text()).toBe(acknowledged);
+  await loseEnd(cluster, 2, "lost");
+}
+
+test("a repair copies the lost writes of the only voter of a space from a learner", () =>
   withEmbedded({ flags }, async (cluster) => {
-    await cluster.exits(0, "space create team --voters 1,2");
-    await cluster.exits(0, "space set team --voters 2");
-    // The indexes of one space say nothing about another.
-    for (let count = 0; count < 30; count++) await cluster.client("team").put("earlier", "");
-    await cluster.restart(2);
-    await cluster.client("team").put("k", acknowledged);
-    expect(await (await cluster.fetch(1, "/v1/spaces/team/kv/k")).text()).toBe(acknowledged);
-    await loseEnd(cluster, 2, "lost");
-    const accept = "node repair --accept-loss --data n2 --yes";
-    expect(await cluster.exits(0, accept)).toMatch(/^space default loses.*\nspace team still waits/);
-    expect(await cluster.exits(6, accept)).toContain("node 1 has the writes");
+    await forgetBesideLearner(cluster);
     await cluster.exits(0, "node repair --data n2");
     cluster.start(2);
     expect(await valueIn(cluster, "team")).toBe(acknowledged);
     await cluster.alarmsAre(1, []);
+  }));
+
+test("an accepted loss keeps the writes of a learner", () =>
+  withEmbedded({ flags }, async (cluster) => {
+    await forgetBesideLearner(cluster);
+    expect((await accept(cluster, 2)).accepted).toMatchObject([{ space: "team", kept_from: 1 }]);
+    cluster.start(2);
+    expect(await valueIn(cluster, "team")).toBe(acknowledged);
+    await cluster.alarmsAre(1, []);
+  }));
+
+/** Nodes 1 and 2 are stopped, and have lost the last write of both spaces. Returns its revision in `team`. */
+async function forgetOnMajority(cluster: EmbeddedCluster): Promise<number> {
+  await cluster.exits(0, "space create team");
+  for (const space of ["default", "team"]) await cluster.client(space).put("k", "old");
+  for (const id of [1, 2]) await cluster.restart(id);
+  await cluster.client().put("k", acknowledged);
+  const { revision } = await cluster.client("team").put("k", acknowledged);
+  for (const space of ["default", "team"])
+    expect(await (await cluster.fetch(3, `/v1/spaces/${space}/kv/k`)).text()).toBe(acknowledged);
+  for (const id of [1, 2]) await loseEnd(cluster, id, "lost");
+  return revision;
+}
+
+test("the intact log wins, although its node was stopped while the other two accepted their loss", () =>
+  withEmbedded({ flags }, async (cluster) => {
+    await forgetOnMajority(cluster);
+    await cluster.kill(3);
+    for (const id of [1, 2]) expect((await accept(cluster, id)).accepted).toMatchObject([{ kept_from: id }, {}]);
+    for (const id of cluster.ids) cluster.start(id);
+    expect([await valueIn(cluster, "default"), await valueIn(cluster, "team")]).toEqual([acknowledged, acknowledged]);
+    await cluster.alarmsAre(3, []);
+  }));
+
+test("only a second run gives up the writes of a node that responded to the first, and no revision repeats", () =>
+  withEmbedded({ flags }, async (cluster) => {
+    const revision = await forgetOnMajority(cluster);
+    for (const id of [1, 2])
+      expect(await cluster.exits(0, `node repair --accept-loss --data n${id} --yes`)).toMatch(/team .* log of node 3/);
+    await cluster.kill(3);
+    for (const id of [1, 2]) cluster.start(id);
+    await waitsFor(cluster, 1, "waits for node 3");
+    for (const id of [1, 2]) await cluster.kill(id);
+    for (const id of [1, 2]) expect(await accept(cluster, id)).toMatchObject({ silent: [3 - id, 3], refilled: [] });
+    for (const id of [1, 2]) cluster.start(id);
+    expect(await valueIn(cluster, "team")).toBe("old");
+    expect((await cluster.client("team").put("k", "later")).revision).toBeGreaterThan(revision);
+    await cluster.exits(0, "node repair --data n3");
+    await cluster.restart(3);
+    expect((await cluster.client("team", [3]).get("k"))?.text).toBe("later");
+  }));
+
+test("--accept-loss refuses while a member runs that denies its status", () =>
+  withEmbedded({ flags }, async (cluster) => {
+    await cluster.host.ok("proa user add root:secret && proa auth enable");
+    await cluster.restart(2);
+    await cluster.exits(0, `put k "${acknowledged}" --user root:secret`);
+    await loseEnd(cluster, 2, "lost");
+    expect(await cluster.exits(6, "node repair --accept-loss --data n2 --yes")).toContain("does not give its status");
+    await cluster.exits(0, "node repair --accept-loss --data n2 --yes --user root:secret");
   }));
 
 test("a repair from the second voter keeps a space whose creation that voter has not applied", () =>

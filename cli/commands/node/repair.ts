@@ -2,27 +2,21 @@
 import { resolve } from "node:path";
 import { nodeDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
-import { canAsk, confirmAtTerminal, requireConfirmation } from "../../input/confirmation.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { clusterAccessOf } from "../../client/client.ts";
 import { wrongClusterError } from "../../../src/client/cluster_choice.ts";
 import { isSameCluster, namesCluster } from "../../../src/lib/connected_command.ts";
-import { nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
-import { acceptLoss, type LossRequest, type PossibleLoss } from "../../../src/recovery/accept_loss.ts";
 import { identityForRepair } from "../../../src/recovery/local_repair.ts";
-import {
-  type Repaired,
-  repairDirectory,
-  type RepairRequest,
-  type RestoredFiles,
-} from "../../../src/recovery/repair.ts";
+import { type Repaired, repairDirectory, type RestoredFiles } from "../../../src/recovery/repair.ts";
 import { survey } from "../../client/survey.ts";
-import { endpointsOf } from "../../client/endpoints.ts";
+import { endpointsOf, explicitEndpoints } from "../../client/endpoints.ts";
 import { findNode, stopNode, restartCommand } from "../../../src/host/node_process.ts";
 import { verifiedProcess } from "./subcommands.ts";
 import { configFlagOf } from "../../config/config_file.ts";
 import type { RequestOf } from "../index.ts";
 import { warn } from "../../output/output.ts";
-import { storedLineage } from "./known_peers.ts";
+import { endWait, type Peers } from "./accept_loss.ts";
+import { knownAddresses, peersIn, storedLineage } from "./known_peers.ts";
 import { connectToPeers } from "./repair_connection.ts";
 import { rememberHosts } from "../../client/node_hosts.ts";
 
@@ -41,32 +35,34 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
   const { clusterId } = given.authentication;
   const wrongCluster = wrongClusterError(clusterId, directory, node);
   if (wrongCluster !== null) throw wrongCluster;
-  const connect = async (): Promise<Pick<RepairRequest, "clientFor" | "timeoutMs" | "survey">> => {
+  const connect = async (): Promise<Peers> => {
     const context = await connectToPeers({ ...settings, data: directory }, node, given);
     const access = clusterAccessOf(context);
     return {
       ...access,
       async survey(space) {
-        const { reports } = await survey(access.clientFor(space), endpointsOf(context));
+        const { reports, silent } = await survey(access.clientFor(space), endpointsOf(context));
         // The directory may not show the lineage that --cluster-id names.
         const own = reports.filter((report) => isSameCluster(report, node) && namesCluster(clusterId ?? "", report));
         if (own.length === 0 && reports.length > 0) warn(otherClusterWarning);
         rememberHosts(own, given); // for the errors that name other nodes
-        return own;
+        return { reports: own, silent };
       },
     };
   };
   if (flags.acceptLoss) {
-    const surveyIfPossible: LossRequest["survey"] = async (space) =>
-      (await connect()
-        .then((access) => access.survey(space))
-        .catch(nullIfFailed)) ?? [];
-    return endWait({ runtime, directory, survey: surveyIfPossible }, { next, yes: flags.yes }, output);
+    const { nodeId: id } = identity;
+    const known = [...knownAddresses(directory, id, given).peers, ...peersIn(settings, id)];
+    const hasPeers = known.length > 0 || explicitEndpoints(given) !== null;
+    const stop = (): Promise<void> => stopIfRunning(directory, runtime);
+    return endWait({ directory, id, connect: hasPeers ? connect : null, stopNode: stop, next, yes: flags.yes }, given);
   }
+  const peers = await connect();
   const result = await repairDirectory({
     runtime,
     directory,
-    ...(await connect()),
+    ...peers,
+    survey: async (space) => (await peers.survey(space)).reports,
     async stopNode() {
       await confirmAtTerminal(flags, output, () => {
         const running = findNode(runtime, directory);
@@ -84,57 +80,6 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
 async function stopIfRunning(directory: string, runtime: Context["runtime"]): Promise<void> {
   const running = findNode(runtime, directory);
   if (running !== null) await stopNode(verifiedProcess(directory, running), performance.now() + stopTimeoutMs);
-}
-
-/** `--accept-loss`. Unlike a repair, it may lose acknowledged writes, so a script must pass `--yes`. */
-async function endWait(
-  request: Omit<LossRequest, "stopNode"> & Pick<Context, "runtime">,
-  { next, yes }: { readonly next: string; readonly yes: boolean },
-  output: Context["output"],
-): Promise<void> {
-  const { runtime, directory } = request;
-  const result = await acceptLoss({
-    ...request,
-    async stopNode(losses) {
-      const risk = losses.map(lossText);
-      if (!yes && !canAsk(output)) {
-        throw new ProaError("USAGE", `Cannot accept a loss without --yes: ${risk.join("; ")}`, {
-          hint: [
-            "nothing was changed; to continue anyway: ",
-            proa`node repair --accept-loss --data ${directory} --yes`,
-          ],
-        });
-      }
-      if (!yes) await requireConfirmation([...risk, "Give up these writes, and let the node vote again?"].join("\n"));
-      await stopIfRunning(directory, runtime);
-    },
-  });
-  if (result.old_data === null)
-    return output.confirmation(result, `node ${result.id} waits in no space; nothing was changed`);
-  const done = `node ${result.id} votes again; its old data is in ${result.old_data}`;
-  output.confirmation(
-    result,
-    [
-      ...result.accepted.map(lossText),
-      ...result.waiting.map(outgrownText),
-      ...result.repairable.map(repairableText),
-      done,
-      next,
-    ].join("\n"),
-  );
-}
-
-function repairableText(space: string): string {
-  return `space ${space} still waits, because a learner has its writes: once the cluster has a leader, repair this node`;
-}
-
-function outgrownText(space: string): string {
-  return `space ${space} still needs one of its other voters, because this node's log is from before they joined`;
-}
-
-function lossText({ space, last_index: last, lost_index: lost }: PossibleLoss): string {
-  const known = lost > last ? `; this node had stored at least the entries up to ${lost}` : "";
-  return `space ${space} loses the writes after log entry ${last} that no remaining voter has${known}`;
 }
 
 function linesOf(result: Repaired | RestoredFiles): readonly string[] {

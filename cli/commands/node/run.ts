@@ -190,20 +190,26 @@ function recordNeeds(
   logger: Logger,
 ): () => void {
   const isPrivileged = ports.some((port) => port > 0 && port < 1024);
-  let recorded: { readonly backupTo: string | undefined; readonly peers: readonly string[] } | null = null;
+  let recorded: {
+    readonly backupTo: string | undefined;
+    readonly peers: readonly string[];
+    readonly level: number;
+  } | null = null;
   const update = (): void => {
     // Until the log is replayed, the last record may be newer than the node's data.
     const known = scheduleIn(node.records)?.to;
     const backupTo = node.view(0).ready ? known : (known ?? recorded?.backupTo ?? record.backup_to);
     const peers = node.servers.flatMap(({ id, service }) => (id === node.id ? [] : service));
-    if (recorded !== null && backupTo === recorded.backupTo && peers.join() === recorded.peers.join()) return;
+    const level = Math.max(node.view(0).level, recorded?.level ?? record.level ?? 0);
+    if (level === recorded?.level && backupTo === recorded.backupTo && peers.join() === recorded.peers.join()) return;
     try {
       updateStartRecord(data, {
         has_privileged_port: isPrivileged || undefined,
         backup_to: backupTo,
         peers: peers.length > 0 ? peers : undefined,
+        level: level || undefined,
       });
-      recorded = { backupTo, peers };
+      recorded = { backupTo, peers, level };
     } catch (error) {
       if (!(error instanceof ProaError)) throw error;
       logger.log("debug", "cannot record the backup directory and the peers", { reason: error.message });

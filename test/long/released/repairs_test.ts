@@ -28,9 +28,9 @@ test("a sole voter of 0.7.0 that has lost a write starts only after the loss is 
   withStoppedSample({ file: lost, name: "single", directories: ["single"] }, async (cluster) => {
     const start = `proa node start --id 1 --servers ${cluster.servers} --cluster single --data single`;
     await cluster.host.fails(start, 9, "--accept-loss");
-    await cluster.exits(0, "node repair --accept-loss --data single --yes");
+    expect(await cluster.exits(0, "node repair --accept-loss --data single --yes")).toContain("feature level 10");
     cluster.start(1);
-    await cluster.untilAtFloor();
+    await until("the level has risen", async () => (await cluster.status(1))?.level.agreed === 10);
     expect(await cluster.output("kv ls --keys-only")).toBe("first");
   }));
 
