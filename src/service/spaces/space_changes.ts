@@ -38,13 +38,21 @@ export async function createSpace(call: Call, name: string, options: SpaceOption
   const all = await votersOfDefault(call);
   const voters = checkedVoters(call, options.voters ?? null, reject);
   const { node, platform } = call.context;
+  const hasEpochs = node.view(groupZero).level >= featureLevels.epochs;
+  // The directory does not keep the names of removed spaces.
+  if (!hasEpochs && node.spaces.removedCount > 0 && name !== defaultSpace && node.spaces.named(name) === null) {
+    const reason = `below feature level ${featureLevels.epochs}, it could repeat the fencing tokens of a removed space`;
+    throw new ProaError("UPGRADE_NEEDED", `Cannot create the space ${name}: ${reason}`, {
+      hint: ["once every node runs this release, run ", proa`cluster upgrade`],
+    });
+  }
   const result = await change(call, name, {
     kind: "create",
     name,
     founders: voters ?? all,
     voters,
     quotaBytes: options.quotaBytes ?? 0,
-    ...(node.view(groupZero).level >= featureLevels.seals && { wallTimeMs: Math.floor(platform.wallTime()) }),
+    ...(hasEpochs && { wallTimeMs: Math.floor(platform.wallTime()) }),
   });
   return decodeStart(createdSpace, result.body ?? new Uint8Array(4)).id;
 }
