@@ -18,8 +18,7 @@ export class ForgottenWrites {
     const { node } = this;
     if (hasEvidence && !this.isReported) {
       this.isReported = true;
-      for (const group of node.hostedGroups)
-        node.raiseFloor(group, { ...unknownFloor, partner: this.soleVoterOf(group) });
+      node.distrustReplicas();
     }
     for (const [group, , committed] of hasEvidence ? report.logs : []) {
       if (!node.hosts(group) || this.compared.has(group)) continue;
@@ -33,12 +32,6 @@ export class ForgottenWrites {
       if (report.pairs.some(([id, partner]) => id === group && partner === node.id))
         node.raiseFloor(group, { ...floor, partner: from });
     }
-  }
-
-  /** This node, if it is the only voter in its log. An existing floor may know of later voters. */
-  private soleVoterOf(group: GroupId): NodeId | null {
-    const { node } = this;
-    return node.inspect(group).floor === null && this.ownPartner(group) === node.id ? node.id : null;
   }
 
   private ownPartner(group: GroupId): NodeId | null {

@@ -209,7 +209,7 @@ export class Incarnation {
   private onSend(message: Message): void {
     this.machine.maybeCutPower();
     const { group } = message;
-    if (!this.node.hasReplica(group) || ["Pulse", "HealthReport", "Copy"].includes(message.kind)) return;
+    if (!this.node.hasReplica(group) || ["Pulse", "HealthReport", "Copy", "Propose"].includes(message.kind)) return;
     this.observe();
     this.environment.groups.of(group).safety.onSend(message, this.node.inspect(group).log.commitIndex);
   }

@@ -10,8 +10,9 @@
  * on disk. A node that is added later starts with an empty log when the group's leader first contacts it. A node that
  * missed both the creation and the removal, or received a snapshot instead, compares its groups with the directory.
  *
- * A node with a floor in `default` may have lost whole groups, and an old copy of its disk has no note of them. It creates
- * no group until `default` is current. Each group that it lacks by then starts with a floor (rule P18).
+ * Any start may be on an old copy of the disk, which has no note of the groups that it lacks. The node therefore creates
+ * and joins no group until it has confirmed that its directory is current. Each space that it has lost by then starts with
+ * a floor (rules G7 and P18).
  *
  * If the entry that adds a node is lost with its leader and the move is then cancelled, that node keeps an unused
  * replica and forwards the requests for the space.
@@ -25,13 +26,13 @@ import {
   emptyLogEnd,
   type GroupId,
   type Index,
-  type Membership,
   type Message,
   type Millis,
   membersOf,
   newMembership,
   type NodeId,
   noMembership,
+  partnerOf,
   type Restored,
   isFromLeader,
   unknownFloor,
@@ -40,6 +41,8 @@ import type { NewGroup } from "../../storage/mod.ts";
 import type { Space } from "../../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import { type CatchUpState, Group, HostedGroup, SnapshotSlots } from "../../driver/mod.ts";
+import { DirectoryConfirmation } from "./directory_confirmation.ts";
+import { isHolder, lostSpaces } from "./lost_spaces.ts";
 import type { NodePorts } from "./ports.ts";
 import { StoreMachine } from "./store_machine.ts";
 
@@ -86,8 +89,11 @@ export class HostedGroups {
   private nextToBootstrap: GroupId = 1;
   /** The number of removed spaces when this node last had none of their groups. */
   private removedCount = 0;
-  /** Set from a floor in `default` until {@link reopenLost} has run. */
-  private mayHaveLostGroups: boolean;
+  private readonly confirmation: DirectoryConfirmation;
+  /** The first id that no earlier incarnation of this node can have hosted; null until {@link reopenLost} has run. */
+  private firstNewGroup: GroupId | null = null;
+  /** Set from a floor in `default` until {@link reopenLost} has run. The note of `default` keeps a floor meanwhile. */
+  private mayHaveLostGroups = false;
   /** The end of the log of `default` at the start; null once {@link forgetUncreated} has run. */
   private startIndex: Index | null;
   /** The newest stored group, while the directory has yet to list it. */
@@ -106,9 +112,11 @@ export class HostedGroups {
     // Completes an interrupted drop. Without a drop, such files are newer than the log, and a rescue may need them.
     for (const group of stored.droppedAt > 0 ? snapshots.groups() : [])
       if (group !== groupZero && !others.includes(group)) snapshots.removeAllBut(group, []);
-    this.zero = this.make(groupZero, storage.load(groupZero, config.bootstrap), ports.clock.now());
+    const restored = storage.load(groupZero, config.bootstrap);
+    this.zero = this.make(groupZero, restored, ports.clock.now());
     this.groups.set(groupZero, this.zero);
-    this.mayHaveLostGroups = this.zero.group.raft.view.floor !== null;
+    this.confirmation = new DirectoryConfirmation(this.zero, ports);
+    if (restored.floor !== undefined) this.suspectLoss();
     this.startIndex = this.zero.group.raft.view.log.lastIndex;
     const newest = others.reduce((a, b) => Math.max(a, b), groupZero);
     this.unlistedGroup = newest >= this.directory.nextId ? newest : null;
@@ -132,6 +140,18 @@ export class HostedGroups {
 
   has(group: GroupId): boolean {
     return this.groups.has(group);
+  }
+
+  /**
+   * Whether the group may accept writes (rule G7). Its own data proves the record too, which a restart without a quorum of
+   * `default` may not know to be committed.
+   */
+  isFounded(group: GroupId): boolean {
+    const space = group === groupZero ? null : this.directory.byId(group);
+    if (space === null) return group === groupZero;
+    if (space.holders !== null) return true;
+    const { store } = this.of(group).group.machine;
+    return store.revision > Math.max(1, space.firstTerm) || store.leaseIndex.count > space.firstTerm;
   }
 
   /**
@@ -159,20 +179,41 @@ export class HostedGroups {
     if (hosted !== undefined) return hosted;
     if (message.kind === "RequestLogEnd")
       this.ports.transport.send([emptyLogEnd(message, this.config.directoryNumber)]);
-    if (!this.mayReconcile || this.directory.byId(group) === null) return null;
+    const space = this.mayCreate ? this.directory.byId(group) : null;
+    if (space === null) return null;
     // One of two voters cannot become leader without the vote of the replica that this node has lost.
     if (!isFromLeader(message) && this.ports.storage.hasLostGroup?.(group) !== true) return null;
     if (this.directory !== this.reconciledDirectory) return null; // this node may yet found the group; the leader retries
-    this.open([{ group, bootstrap: noMembership }], now);
+    this.open([this.newGroupOf(space)], now);
     return this.of(group);
   }
 
-  /** See {@link Group.raiseFloor}. */
-  raiseFloor(group: GroupId, floor: CommitFloor): void {
-    const hosted = this.of(group);
-    hosted.group.raiseFloor(floor, this.ports.clock.now());
-    this.mayHaveLostGroups ||= this.zero.group.raft.view.floor !== null;
-    this.ports.wake(hosted);
+  /** See {@link Group.raiseFloor}. The floors of groups that had none are durable when this returns. */
+  raiseFloors(floors: ReadonlyMap<GroupId, CommitFloor>): void {
+    const { storage, clock, wake } = this.ports;
+    if (floors.has(groupZero)) this.suspectLoss();
+    storage.noteFloors?.(new Map([...floors].filter(([group]) => this.of(group).group.raft.view.floor === null)));
+    for (const [group, floor] of floors) {
+      this.of(group).group.raiseFloor(floor, clock.now());
+      wake(this.of(group));
+    }
+  }
+
+  /** Gives unknown floors to `groups`, because the whole disk may be an old copy. */
+  distrust(groups: readonly GroupId[]): void {
+    const floorOf = (group: GroupId): CommitFloor => {
+      const { id, floor, membership } = this.of(group).group.raft.view;
+      // An existing floor may know of later voters.
+      return { ...unknownFloor, partner: floor === null && partnerOf(membership, id) === id ? id : null };
+    };
+    this.raiseFloors(new Map(groups.map((group) => [group, floorOf(group)])));
+  }
+
+  private suspectLoss(): void {
+    this.mayHaveLostGroups = true;
+    this.firstNewGroup = null;
+    this.confirmation.reset();
+    this.ports.storage.holdFloor?.(groupZero, true);
   }
 
   /** Creates and drops groups to match the directory. Call it after applying entries. */
@@ -183,12 +224,20 @@ export class HostedGroups {
       this.unlistedGroup = null;
       this.ports.onChange(groupZero);
     }
-    if (this.mayHaveLostGroups && this.zero.group.catchUp.state === "current") this.reopenLost(directory);
-    if (directory === this.reconciledDirectory || !this.mayReconcile) return;
+    if (this.firstNewGroup === null) this.confirmDirectory();
+    if (directory === this.reconciledDirectory || !this.hasReplayedDrops) return;
+    if (!this.dropRemoved(directory)) return this.ports.wake(this.zero);
+    if (!this.mayCreate) return;
     // A space that raced with the removal of this node must not accept writes on it (rule G5).
-    if (this.dropRemoved(directory) && (this.isLeaving || this.bootstrapNew(directory)))
-      this.reconciledDirectory = directory;
+    if (this.isLeaving || this.bootstrapNew(directory)) this.reconciledDirectory = directory;
     else this.ports.wake(this.zero);
+  }
+
+  /** A new node of a cluster without spaces has nothing to confirm. */
+  private confirmDirectory(): void {
+    const { confirmation, directory, mayHaveLostGroups } = this;
+    if (confirmation.isDone && this.hasReplayedDrops) this.reopenLost(directory);
+    else if (this.zero.events.boot > 1 || directory.nextId > 1 || mayHaveLostGroups) confirmation.request();
   }
 
   /**
@@ -207,26 +256,33 @@ export class HostedGroups {
     );
   }
 
-  /** Opens the spaces in which this node may have voted, but of which it has no log. */
+  /** Opens the spaces that this node has lost. No evidence is replaced before the floors that follow from it are durable. */
   private reopenLost(directory: Spaces): void {
-    const { id } = this.config;
-    const { voters: clusterVoters } = this.zero.group.raft.view.committedMembership;
-    const votersOf = ({ founders, voters }: Space): readonly NodeId[] => [
-      ...new Set([...founders, ...(voters ?? clusterVoters)]),
-    ];
-    // No leader could refill the only voter.
-    const isLost = (space: Space): boolean =>
-      !this.has(space.id) && votersOf(space).includes(id) && votersOf(space).length > 1;
-    const lost = this.isLeaving ? [] : directory.list.filter(isLost);
-    // Storage gives a more exact floor to a group that has a note.
-    const unnoted = lost.filter((space) => this.ports.storage.hasLostGroup?.(space.id) !== true);
-    const bootstrapOf = ({ founders }: Space): Membership =>
-      founders.includes(id) ? newMembership({ voters: founders }) : noMembership;
-    this.open(lost.map((space) => ({ group: space.id, bootstrap: bootstrapOf(space) })));
-    for (const space of unnoted) this.raiseFloor(space.id, unknownFloor);
+    const { storage } = this.ports;
+    const { id, committedMembership } = this.zero.group.raft.view;
+    const missing = this.isLeaving ? [] : directory.list.filter((space) => !this.has(space.id));
+    const { mayHaveLostGroups: hasEvidence } = this;
+    const lost = lostSpaces(missing, { id, clusterVoters: committedMembership.voters, hasEvidence });
+    // A start has judged the groups that have a note, and storage gives them a more exact floor.
+    const unnoted = lost.filter(({ space }) => storage.hasLostGroup?.(space.id) !== true);
+    if (!hasEvidence && unnoted.some(({ space }) => isHolder(space, id)))
+      this.distrust([...this.groups.keys()].filter((group) => group !== groupZero));
+    storage.noteFloors?.(new Map(unnoted.map(({ space, floor }) => [space.id, floor])));
+    this.firstNewGroup = directory.nextId;
+    this.open(lost.map(({ space }) => this.newGroupOf(space)));
+    const withoutFloor = lost.filter(({ space }) => this.of(space.id).group.raft.view.floor === null);
+    this.raiseFloors(new Map(withoutFloor.map(({ space, floor }) => [space.id, floor])));
     // A leader may have quiesced while this node ignored its messages.
-    for (const space of lost) this.of(space.id).group.raft.probe(votersOf(space));
+    for (const { space, voters } of lost) this.of(space.id).group.raft.probe(voters);
     this.mayHaveLostGroups = false;
+    storage.holdFloor?.(groupZero, false);
+  }
+
+  /** A leader that has known an earlier incarnation of this replica notices the restart only by a higher boot count. */
+  private newGroupOf({ id: group, founders, firstTerm }: Space): NewGroup {
+    const bootstrap = founders.includes(this.config.id) ? newMembership({ voters: founders }) : noMembership;
+    const isNew = this.firstNewGroup !== null && group >= this.firstNewGroup;
+    return { group, bootstrap, firstTerm, firstBoot: isNew ? 1 : this.zero.events.boot };
   }
 
   /** Returns false if groups are left for the next turn. */
@@ -246,7 +302,7 @@ export class HostedGroups {
       const space = directory.byId(this.nextToBootstrap);
       if (space !== null && !this.has(space.id) && space.founders.includes(this.config.id)) toBootstrap.push(space);
     }
-    this.open(toBootstrap.map(({ id, founders }) => ({ group: id, bootstrap: newMembership({ voters: founders }) })));
+    this.open(toBootstrap.map((space) => this.newGroupOf(space)));
     for (const { id, founders } of toBootstrap)
       if (founders[id % founders.length] === this.config.id) this.of(id).group.raft.campaignFirst(firstElectionMs);
     return this.nextToBootstrap >= directory.nextId;
@@ -254,6 +310,7 @@ export class HostedGroups {
 
   stop(): void {
     this.cancelDeletion();
+    this.confirmation.reset();
     for (const hosted of this.groups.values()) hosted.stop();
   }
 
@@ -268,12 +325,14 @@ export class HostedGroups {
     return isRemoved || (outgoing.includes(id) && !voters.includes(id) && !learnersNext.includes(id));
   }
 
-  /**
-   * Whether the applied directory includes the removal of every group that this node has dropped (rule G1), and the
-   * creation of every group that it may have lost.
-   */
-  private get mayReconcile(): boolean {
-    return !this.mayHaveLostGroups && this.zero.group.machine.appliedIndex >= this.droppedAt;
+  /** Whether the applied directory includes the removal of every group that this node has dropped (rule G1). */
+  private get hasReplayedDrops(): boolean {
+    return this.zero.group.machine.appliedIndex >= this.droppedAt;
+  }
+
+  /** Whether each space that this node lacks is new to it. */
+  private get mayCreate(): boolean {
+    return this.firstNewGroup !== null;
   }
 
   /** Opens all of `groups` with one sync. */
@@ -354,6 +413,7 @@ export class HostedGroups {
           new StoreMachine(ports.newMachine(id), config.limits, { ...context, wallTime, clusterLevel, logger }),
         random: ports.random,
         now: () => clock.now(),
+        wallTime,
         logger,
         events,
         onChange: () => ports.onChange(id),

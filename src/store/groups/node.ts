@@ -30,6 +30,7 @@ import { floorLevel, someCommand } from "../../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import { type NodeHealth, noopHealth } from "./health.ts";
 import { groupZero, HostedGroups } from "./hosted_groups.ts";
+import { HolderRecorder } from "./holder_recorder.ts";
 import { Integrity } from "./integrity/mod.ts";
 import { QuiescentGroups } from "./quiescent_groups.ts";
 import { NodeHeartbeats } from "./node_heartbeats.ts";
@@ -63,6 +64,7 @@ export class Node implements NodeService {
   private readonly heartbeats: NodeHeartbeats;
   private readonly balancer: LeaderBalancer;
   private readonly reconciler: SpaceReconciler;
+  private readonly holders: HolderRecorder;
   private readonly remover: NodeRemover;
   /** Whether the node hosts or has hosted a group other than `default`. */
   private hasSpaces = false;
@@ -102,6 +104,7 @@ export class Node implements NodeService {
         for (const hosted of groups) quiescent.wakeIfLeaderLost(hosted);
         if (setbacks.poll()) for (const hosted of this.groups.all) this.turns.wake(hosted);
         this.balancer.afterTurn(groups);
+        this.holders.afterTurn(groups);
         this.reconciler.afterTurn(groups);
         this.heartbeats.start();
         this.balancer.start();
@@ -159,6 +162,13 @@ export class Node implements NodeService {
       isAlive: (id) => this.heartbeats.isAlive(id) && this.health.stalledMs(id) === 0,
     });
     this.reconciler = new SpaceReconciler({ clock, groups: this.groups, wake });
+    this.holders = new HolderRecorder({
+      clock,
+      groups,
+      send: (messages) => transport.send(messages),
+      wake,
+      onFounded: (group) => this.notify(group),
+    });
     this.remover = new NodeRemover({
       clock,
       zero: this.groups.zero,
@@ -169,6 +179,7 @@ export class Node implements NodeService {
     transport.onMessage = (message) => {
       if (message.kind === "Pulse") this.heartbeats.receive(message);
       else if (message.kind === "Copy") this.integrity.receive(message);
+      else if (message.kind === "Propose") this.holders.receive(message);
       else this.turns.receive(message);
     };
     transport.onPeerDown = (peer) => this.turns.onPeerDown(peer, this.groups.all);
@@ -305,7 +316,16 @@ export class Node implements NodeService {
 
   /** See {@link Group.raiseFloor}. */
   raiseFloor(group: GroupId, floor: CommitFloor): void {
-    this.groups.raiseFloor(group, floor);
+    this.groups.raiseFloors(new Map([[group, floor]]));
+  }
+
+  /** Gives every replica an unknown floor, because the disk of this node is an old copy. */
+  distrustReplicas(): void {
+    this.groups.distrust(this.hostedGroups);
+  }
+
+  awaitsFounding(group: GroupId): boolean {
+    return !this.groups.isFounded(group) && this.inspect(group).role.kind === "leader";
   }
 
   eventsOf(group: GroupId): EventLog {
@@ -393,6 +413,7 @@ export class Node implements NodeService {
   write(group: GroupId, request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
     if (this.floorObstacle !== null && !someCommand(request.commands, ({ kind }) => kind === "level"))
       return done({ kind: "notApplied", reason: "noLeader", leader: null });
+    if (this.awaitsFounding(group)) return done({ kind: "notApplied", reason: "noLeader", leader: null });
     if (group === groupZero) this.remover.onWrite(request.commands);
     this.groupOf(group).write(request, done);
     this.turns.wake(this.groups.of(group));
@@ -474,6 +495,7 @@ export class Node implements NodeService {
     this.heartbeats.stop();
     this.balancer.stop();
     this.reconciler.stop();
+    this.holders.stop();
     this.groups.stop();
     this.integrity.stop();
     this.remover.stop();

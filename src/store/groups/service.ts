@@ -90,6 +90,8 @@ export interface NodeService {
   leasesOf(group: GroupId): LeaseIndex;
   /** Whether this node leads the group and has applied the entries of all earlier leaders. */
   isEstablishedLeader(group: GroupId): boolean;
+  /** Whether this node leads a space that `default` has yet to record as founded. Its writes must wait (rule G7). */
+  awaitsFounding(group: GroupId): boolean;
   /** Never blocks. */
   status(group: GroupId): NodeStatus;
   /** The node's counters and timings. Never blocks. */

@@ -2,7 +2,8 @@
  * Brings the members of the spaces that this node leads in line with the directory and the cluster's members.
  *
  * A leader changes its space only after a linearizable read of `default` that began in its current term (rule G4). A
- * node with an outdated view could otherwise move a space back to a node that is about to be removed.
+ * node with an outdated view could otherwise move a space back to a node that is about to be removed. It promotes only
+ * nodes that the directory records as holders (rule G7).
  */
 import type { Spaces } from "../mod.ts";
 import {
@@ -16,8 +17,9 @@ import {
 } from "../../raft/mod.ts";
 import { type Clock, type HostedGroup, VoterCheck } from "../../driver/mod.ts";
 import type { HostedGroups } from "./hosted_groups.ts";
+import { isHolder } from "./lost_spaces.ts";
 import { sparesIn, sparesRecord } from "./spares_record.ts";
-import type { Space } from "../../wire/mod.ts";
+import { featureLevels, type Space } from "../../wire/mod.ts";
 
 /** The committed voters of spaces, as confirmed by their leaders. */
 export type SpaceVoters = ReadonlyMap<GroupId, readonly NodeId[]>;
@@ -116,7 +118,8 @@ export class SpaceReconciler {
         const { raft } = hosted.group;
         const target = isCurrent && raft.view.term === term ? this.targetOf(hosted) : null;
         if (target === null) continue;
-        this.schedule(this.areVotersUp(hosted, target) && raft.changeMembership(target, clock.now()).ok);
+        const isPossible = this.areVotersUp(hosted, target) && this.areVotersRecorded(hosted, target);
+        this.schedule(isPossible && raft.changeMembership(target, clock.now()).ok);
         wake(hosted);
       }
     });
@@ -132,6 +135,14 @@ export class SpaceReconciler {
     if (sameIds(voters, raft.view.membership.voters) || check?.confirms(voters) === true) return true;
     this.checks.set(hosted, new VoterCheck(raft, voters, now));
     return false;
+  }
+
+  private areVotersRecorded({ id, group: { raft } }: HostedGroup, { voters }: MembershipTarget): boolean {
+    const { level, spaces } = this.ports.groups.zero.group.machine.store;
+    const space = spaces.byId(id);
+    if (space === null || space.holders === null) return false;
+    const promoted = voters.filter((node) => !raft.view.membership.voters.includes(node));
+    return level < featureLevels.seals || promoted.every((node) => isHolder(space, node));
   }
 
   /** The next configuration of a space; null if there is none or this node does not lead the space. */

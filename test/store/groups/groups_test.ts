@@ -137,9 +137,9 @@ describe("a node with a floor in default lacks a space, as an old copy of its di
     expect(cluster.node(3).inspect(group).floor).toBeNull();
   });
 
-  test("the only voter does not wait, because no leader could refill it", () => {
+  test("the only voter waits too, although no leader can refill it", () => {
     const { cluster, group } = returnWithFloor((cluster) => cluster.create("own", [3]));
-    cluster.putIn(group, "key", "value");
+    expect(cluster.node(3).inspect(group).floor).toEqual({ ...unknownFloor, partner: 3 });
   });
 });
 
@@ -309,12 +309,15 @@ describe("quiescence of idle spaces (rule G3)", () => {
     const dead = leaderOf(groups[0] ?? 0) ?? 1;
     const led = groups.filter((group) => leaderOf(group) === dead);
     const others = groups.filter((group) => !led.includes(group));
-    const termOf = (group: GroupId): number => cluster.nodes[0]?.inspect(group).term ?? 0;
     cluster.crash(dead);
-    const terms = others.map(termOf);
+    // The survivors may balance their leadership by transfers, which raise terms too.
+    const timedOut = new Set<GroupId>();
+    for (const node of cluster.nodes)
+      for (const group of groups)
+        node.eventsOf(group).onEvent(({ kind }) => kind === "election-timeout" && timedOut.add(group));
     cluster.advance(4 * cluster.limits.electionTimeoutMs);
     for (const group of led) expect(cluster.nodes.some((node) => node.view(group).role === "leader")).toBe(true);
-    expect(others.map(termOf)).toEqual(terms);
+    expect(groups.filter((group) => !timedOut.has(group))).toEqual(others);
     cluster.start(dead);
     cluster.until(() => groups.every((group) => cluster.nodes.every((node) => node.inspect(group).quiescent)));
   });
