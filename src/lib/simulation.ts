@@ -39,6 +39,8 @@ export const markNames = [
   "floor: from the report of a peer",
   "floor: node waits",
   "floor: of a kept log",
+  "floor: of a space's only voter",
+  "floor: power fails while missing spaces are found",
   "floor: of the second voter's copy",
   "history: changes found by key",
   "lease: expiry proposed again",

@@ -3,9 +3,8 @@
  * copy has no evidence of its age, so only the health reports of running peers can stop the node from voting.
  */
 import { mark } from "../../lib/simulation.ts";
-import type { NodeId } from "../../raft/mod.ts";
 import { soleVoterGroups } from "../forgetting/damage.ts";
-import { Director, spaceGroup } from "../forgetting/director.ts";
+import { Director } from "../forgetting/director.ts";
 import { forForgetting, repairLoss } from "../forgetting/episodes.ts";
 import {
   damageDisk,
@@ -20,7 +19,7 @@ import { hasSeenReversion } from "../forgetting/repair.ts";
 import { type Script, unlessMissed } from "../forgetting/script.ts";
 import type { Plan } from "../run/plan.ts";
 import { happens, streamOf } from "../run/random_draws.ts";
-import type { DiskFiles } from "../world/disk.ts";
+import { LostSpaces } from "./lost_spaces.ts";
 import type { WholeCluster } from "./world/whole_cluster.ts";
 
 /** Every node has sent a health report after this time. */
@@ -33,8 +32,12 @@ export function oldCopyPlanOf(plan: Plan): Plan {
 /** In some runs, an operator repairs the node before it starts. */
 export async function restoreOldCopy(cluster: WholeCluster): Promise<void> {
   const isRepaired = happens(streamOf(cluster.plan.seed, "repair of an old copy"), 0.25);
+  const lostSpaces = happens(streamOf(cluster.plan.seed, "copy without a space"), 0.4) ? new LostSpaces(cluster) : null;
   cluster.start();
-  const script = unlessMissed(cluster, isRepaired ? repairLoss(cluster) : startOldCopy(cluster));
+  const script = unlessMissed(
+    cluster,
+    lostSpaces?.play() ?? (isRepaired ? repairLoss(cluster) : startOldCopy(cluster)),
+  );
   for (let step = script.next(true); step.done !== true;)
     step = script.next(await cluster.until(step.value.condition, step.value.timeoutMs));
 }
@@ -46,8 +49,8 @@ function* startOldCopy(cluster: WholeCluster): Script {
   const machine = cluster.stateOf(victim);
   yield* history.play();
   yield { condition: () => false, timeoutMs: reportMs };
-  // The only voter of a group leads it before any report can arrive.
-  damageDisk(director, history, "old copy", (copy) => !isSoleVoter(cluster, copy, victim.id));
+  // The only voter of `default` leads it before any report can arrive.
+  damageDisk(director, history, "old copy", (copy) => !soleVoterGroups(copy, victim.id).includes(0));
   if (laggards.length > 0 && happens(director.random, 0.8)) director.switchOff(holders);
   yield* runWithLaggards(director, history, 0);
   if (director.groups.some((group) => floorOf(victim, group) !== null)) mark("floor: from the report of a peer");
@@ -63,13 +66,6 @@ function* startOldCopy(cluster: WholeCluster): Script {
   yield* repairVictim(director, history, machine.quarantine?.boot);
   delete machine.quarantine;
   yield* recover(director, history);
-}
-
-/** A copy that is older than a space makes its only founder create that space again, as the only voter. */
-function isSoleVoter(cluster: WholeCluster, copy: DiskFiles, id: NodeId): boolean {
-  const { directories } = cluster.groups.of(0).reference.spaces;
-  const isFounder = directories.some(({ change }) => change.kind === "create" && change.founders.join() === String(id));
-  return soleVoterGroups(copy, id).length > 0 || (isFounder && !copy.log.groups.has(spaceGroup));
 }
 
 /** The laggards still exchange health reports with the victim. */
