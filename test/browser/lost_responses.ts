@@ -14,15 +14,21 @@ async function onNextWrite(page: Page, handle: (route: Route) => Promise<void>):
   });
 }
 
+async function sendUnanswered(route: Route): Promise<void> {
+  const request = route.request();
+  const headers = await request.allHeaders();
+  const body = request.postDataBuffer();
+  await fetch(request.url(), { method: request.method(), headers, body: body && new Uint8Array(body) });
+}
+
 /** The node runs the next write, and the page gets no response. */
 export function loseNextResponse(page: Page): Promise<void> {
-  return onNextWrite(page, async (route) => {
-    const request = route.request();
-    const headers = await request.allHeaders();
-    const body = request.postDataBuffer();
-    await fetch(request.url(), { method: request.method(), headers, body: body && new Uint8Array(body) });
-    await route.abort();
-  });
+  return onNextWrite(page, (route) => sendUnanswered(route).then(() => route.abort()));
+}
+
+/** The node gets the next write twice, and the page only the second response, as when a reused connection closes. */
+export function resendNextWrite(page: Page): Promise<void> {
+  return onNextWrite(page, (route) => sendUnanswered(route).then(() => route.continue()));
 }
 
 /** The next write waits for one of the returned functions. */

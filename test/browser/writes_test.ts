@@ -7,7 +7,7 @@ import { withSingleNode } from "../cluster/single_node.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { browserIsMissing, expectPresentable, type Page, withPage } from "./browser.ts";
 import { button, openView, requestsDuring } from "./controls.ts";
-import { holdNextWrite, loseNextResponse } from "./lost_responses.ts";
+import { holdNextWrite, loseNextResponse, resendNextWrite } from "./lost_responses.ts";
 import { confirm, revertButton } from "./reverts.ts";
 import { textsOf, visit } from "./signed_in.ts";
 
@@ -270,6 +270,7 @@ async function ignoresUndoneHotfix(page: Page, client: Client): Promise<void> {
   const hotfix = await client.put("shop/db/password", "hotfix");
   await visit(page, "?view=changes&key=shop/db/password");
   await revertButton(page, hotfix.revision).click();
+  await resendNextWrite(page);
   await confirm(page, "Revert 1 key", "The revert restored 1 key.");
   await revertButton(page, revision).click();
   await page.getByText(`proa kv revert --prefix shop/ --rev ${revision - 1} --until ${revision} `).waitFor();

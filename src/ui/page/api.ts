@@ -78,7 +78,9 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     const hint = code === "TIME_UNKNOWN" && value.error?.["revision"] !== undefined ? "" : given;
     const status = code === "UNREACHABLE" ? 0 : response.status;
     // A proxy reports the loss of its own connection without a code.
-    const isUncertain = value.error?.["applied"] === "unknown" || (code === "" && status >= 500);
+    const isLost = value.error?.["applied"] === "unknown" || (code === "" && status >= 500);
+    // An unavailable node may have rejected only the second copy of a request that the browser has resent.
+    const isUncertain = isLost || status === 503;
     const failure = { ok: false, status, code, message, hint, isUncertain } as const;
     // Another node may only be behind, and the user may have signed in since the request was sent.
     if (response.status === 401 && at === base.peek() && areCurrent(credentials)) {

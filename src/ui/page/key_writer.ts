@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import type { QueryInput } from "../../api/types.ts";
 import * as api from "./api.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "./bytes.ts";
-import { latest } from "./state.ts";
+import { RequestIds } from "./request_ids.ts";
 import { Submission } from "./submission.tsx";
 
 export interface KeyWrite {
@@ -26,10 +26,12 @@ export class KeyWriter extends Submission {
   readonly conflict = signal<Bytes | null>(null);
   /** The writes whose response was lost, by their content. */
   private readonly uncertain = new Map<string, { readonly write: KeyWrite; readonly id: string }>();
+  private readonly ids: RequestIds;
 
   /** All writes go to `space`, whichever space the page shows by then. */
   constructor(readonly space: string) {
     super();
+    this.ids = new RequestIds(space);
   }
 
   /** The text for a failure of {@link send}. `conflictText` explains a failed condition. */
@@ -57,7 +59,7 @@ export class KeyWriter extends Submission {
 
   private async attempt(write: KeyWrite): Promise<WriteResponse> {
     const content = JSON.stringify({ ...write, value: write.value && fromUint8Array(write.value) });
-    const id = this.uncertain.get(content)?.id ?? this.newRequestId();
+    const id = this.uncertain.get(content)?.id ?? this.ids.next();
     const response = await this.request(write, id);
     if (response.ok) return response;
     if (response.code === "REQUEST_EXPIRED" && !this.uncertain.has(content))
@@ -79,12 +81,5 @@ export class KeyWriter extends Submission {
     return value === null
       ? api.call("DELETE /v1/kv", input, options)
       : api.call("PUT /v1/kv", { ...input, body: value }, options);
-  }
-
-  /** An id begins with an index that the space has applied. `randomUUID` would need HTTPS. */
-  private newRequestId(): string {
-    const nodes = latest.peek()?.space === this.space ? (latest.peek()?.nodes ?? []) : [];
-    const applied = Math.max(0, ...nodes.map(({ status }) => status?.applied_index ?? 0));
-    return `${applied}-${crypto.getRandomValues(new Uint32Array(4)).join("_")}`;
   }
 }

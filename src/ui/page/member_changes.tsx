@@ -24,8 +24,6 @@ interface Plan {
   readonly command: SuggestedCommand;
   /** The planned membership, or why the change is not possible. */
   readonly outcome: api.ApiResponse<Json<"memberChangeResult">>;
-  /** Whether the response to an earlier attempt was lost. */
-  mayBeApplied?: boolean;
 }
 
 const plan = signal<Plan | null>(null);
@@ -182,15 +180,13 @@ function previewChange(change: Json<"memberChange">, command: SuggestedCommand):
 /** Resolves to the error, or to null. */
 async function applyChange(shown: Plan): Promise<string | null> {
   const { change } = shown;
-  // A member change has no request id, and the leader rejects its repetition.
-  if (shown.mayBeApplied === true && (await isApplied(change))) {
-    finishChange(change, { needsCaRotation: "remove" in change && isManaged() });
-    return null;
-  }
+  // A member change has no request id, and the leader rejects its repetition, whether by the user or by the browser.
   const outcome = await send(change);
   if (outcome.ok) finishChange(change, { needsCaRotation: outcome.value.needs_ca_rotation === true });
-  else shown.mayBeApplied ||= outcome.isUncertain === true;
-  return outcome.ok ? null : api.writeFailureText(outcome);
+  else if (outcome.isUncertain !== true && (await isApplied(change)))
+    finishChange(change, { needsCaRotation: "remove" in change && isManaged() });
+  else return api.writeFailureText(outcome);
+  return null;
 }
 
 async function isApplied(change: Json<"memberChange">): Promise<boolean> {

@@ -5,6 +5,7 @@ import { utf8Text } from "../../lib/key_text.ts";
 import * as api from "./api.ts";
 import { fromUint8Array } from "./bytes.ts";
 import { stateOf } from "./change_reads.ts";
+import { RequestIds } from "./request_ids.ts";
 
 const batchKeysMax = 1000;
 const leasesPerPage = 10_000;
@@ -15,6 +16,7 @@ export class HttpRevertStore implements RevertStore {
   /** Whether a write has succeeded, or has an unknown outcome. */
   mayHaveWritten = false;
   private readonly options: { readonly space: string; readonly timeoutMs: number };
+  private readonly ids: RequestIds;
   /** The last request on each connection that the revert may use. */
   private readonly lanes: Promise<unknown>[] = Array.from({ length: api.parallelReadsMax }, () => Promise.resolve());
   /** Ends the queued requests, so that nothing is written after the page has reported a failure. */
@@ -28,6 +30,7 @@ export class HttpRevertStore implements RevertStore {
     private readonly message?: string,
   ) {
     this.options = { space, timeoutMs: api.largeTimeoutMs };
+    this.ids = new RequestIds(space);
   }
 
   async get(key: Uint8Array): Promise<KeyState | null> {
@@ -89,7 +92,7 @@ export class HttpRevertStore implements RevertStore {
       expected: ifRevision ?? null,
     };
     return this.queued(async () => {
-      const response = await api.call("PUT /v1/kv", input, this.options);
+      const response = await api.call("PUT /v1/kv", { ...input, headers: this.idHeader() }, this.options);
       if (!response.ok && response.code === "PRECONDITION_FAILED") return { ok: false };
       const { revision } = this.writeResultOf(response, true);
       this.mayHaveWritten = true;
@@ -118,11 +121,15 @@ export class HttpRevertStore implements RevertStore {
       const reads =
         then.length > 0 ? [] : txn.if.slice(0, 1).map(({ key }) => ({ op: "get", ...jsonField("key", key) }));
       const body = { compare, then, else: reads };
-      const input = { query: { large: large || undefined, message: this.message }, body };
+      const input = { query: { large: large || undefined, message: this.message }, body, headers: this.idHeader() };
       const result = this.writeResultOf(await api.call("POST /v1/txn", input, this.options), large);
       this.mayHaveWritten ||= result.succeeded;
       return result;
     });
+  }
+
+  private idHeader(): Readonly<Record<string, string>> {
+    return { "idempotency-key": this.ids.next() };
   }
 
   /** Throws the rejections that a revert handles as `NotAppliedError`. */
