@@ -15,17 +15,28 @@ import { requestTimeoutMs, SharedAccess, StoreAccess } from "./store_access.ts";
 import { mark } from "../../lib/simulation.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
 
-/** The size of the client cache. */
-const clientsMax = 10_000;
+/** The size of the client cache of all spaces. Any client can fill it with tokens, at about 3 KiB each. */
+const clientsMax = 2048;
 /** Longer than any token that a node issues. Any client can send a token, so longer ones must not fill the cache. */
 const cachedTokenLengthMax = 1024;
 
 /** The header that names the space of a call. */
 export const spaceHeader = "proa-space";
 
+/** Shared by all spaces, so that its size does not depend on their number. */
+interface ClientCache {
+  readonly known: BoundedMap<string, EtcdContext>;
+  /** The calls of a connection usually have the same token and space, and then need no lookup in `known`. */
+  readonly lastCalls: WeakMap<
+    ClientConnection,
+    { readonly space: ClientsOfSpace; readonly token: string | null; readonly context: EtcdContext }
+  >;
+}
+
 export class Clients {
   /** The state of each space, by group. */
   private readonly spaces = new Map<number, ClientsOfSpace>();
+  private readonly cache: ClientCache = { known: new BoundedMap(clientsMax), lastCalls: new WeakMap() };
 
   constructor(
     private readonly cluster: ServiceContext,
@@ -36,7 +47,10 @@ export class Clients {
     cluster.node.onChange(() => {
       for (const [group, clients] of this.spaces) {
         if (cluster.spaces.has(group)) clients.refresh();
-        else this.spaces.delete(group);
+        else {
+          this.spaces.delete(group);
+          this.cache.known.clear();
+        }
       }
     });
   }
@@ -57,7 +71,7 @@ export class Clients {
         space.id,
         (clients = new ClientsOfSpace(cluster, { ...cluster, space: name, group: space.id }, this.settings)),
       );
-    return clients.contextOf(call);
+    return clients.contextOf(call, this.cache);
   };
 }
 
@@ -72,12 +86,6 @@ export function credentialsOfCall(call: CallHead): Credentials {
 }
 
 class ClientsOfSpace {
-  private readonly known = new BoundedMap<string, EtcdContext>(clientsMax);
-  /** The calls of a connection usually have the same token, and then need no lookup in {@link known}. */
-  private readonly lastCalls = new WeakMap<
-    ClientConnection,
-    { readonly token: string | null; readonly context: EtcdContext }
-  >();
   private readonly open: EtcdContext;
   private readonly shared: SharedAccess;
   /** Used while this node does not host the space. One long poll serves all watches. */
@@ -104,12 +112,12 @@ class ClientsOfSpace {
     this.term = node.hosts(group) ? node.view(group).term : null;
   }
 
-  contextOf(call: CallHead): EtcdContext {
+  contextOf(call: CallHead, { known, lastCalls }: ClientCache): EtcdContext {
     const { client } = call;
     if (this.isAnonymous && client.certificate === null) return this.open;
     const token = tokenOf(call);
-    const last = this.lastCalls.get(client);
-    if (last?.token === token) return last.context;
+    const last = lastCalls.get(client);
+    if (last?.space === this && last.token === token) return last.context;
     const credentials = credentialsOfCall(call);
     const { authorization, certificate, lacksCertificate, commonName } = credentials;
     // A cached password would let a blocked address test guesses, so each call with a password is checked.
@@ -118,11 +126,13 @@ class ClientsOfSpace {
       (authorization.length > "Bearer ".length + cachedTokenLengthMax || hasPassword(authorization))
     )
       return this.contextFor(new Caller(client.address, credentials));
-    const name = [client.address, lacksCertificate, certificate?.chainDigest, commonName, authorization].join("\n");
-    let context = this.known.get(name);
-    if (context === undefined)
-      this.known.set(name, (context = this.contextFor(new Caller(client.address, credentials))));
-    this.lastCalls.set(client, { token, context });
+    const { group } = this.service;
+    const name = [group, client.address, lacksCertificate, certificate?.chainDigest, commonName, authorization].join(
+      "\n",
+    );
+    let context = known.get(name);
+    if (context === undefined) known.set(name, (context = this.contextFor(new Caller(client.address, credentials))));
+    lastCalls.set(client, { space: this, token, context });
     return context;
   }
 

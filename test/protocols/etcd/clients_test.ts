@@ -35,3 +35,18 @@ test("each call of one connection has the caller of its own token", () =>
     );
     expect(contexts.map((context) => contexts.indexOf(context))).toEqual([0, 1, 2, 0]);
   }));
+
+test("all spaces share one limit, and a token has its own context in each space", () =>
+  withSingleNode(async (single) => {
+    await single.client.admin.createSpace({ name: "other" });
+    await enableUsers(single);
+    const { contextOf } = new Clients(single.service.context, etcdSettings({}));
+    const contextIn = (space: string, token: string, client = new PlainClient(() => "127.0.0.1")) =>
+      contextOf({ metadata: (name: string) => ({ token, "proa-space": space })[name] ?? null, client });
+    const client = new PlainClient(() => "127.0.0.1");
+    const [first, second] = ["default", "other"].map((space) => contextIn(space, "t", client));
+    expect([first.service.space, second.service.space]).toEqual(["default", "other"]);
+    expect(contextIn("default", "t")).toBe(first);
+    for (let at = 0; at < 2048; at++) contextIn("other", `t${at}`);
+    expect(contextIn("default", "t")).not.toBe(first);
+  }));
