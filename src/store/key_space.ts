@@ -6,6 +6,7 @@ import { assert } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { isSingleKey } from "../lib/key_order.ts";
 import { Scratch } from "../lib/scratch.ts";
+import { epochOf } from "../raft/mod.ts";
 import { type CommandCursor, type KeyRange, type StoredState, keyText, noAuthor, noBytes } from "../wire/mod.ts";
 import { CompactedKeys } from "./compacted_keys.ts";
 import { CreationOrders } from "./creation_order.ts";
@@ -33,6 +34,7 @@ import {
 } from "./memory/mod.ts";
 import { Leases } from "./leases.ts";
 import { RevisionTimes } from "./revision_times.ts";
+import { gapAround } from "./skipped_revisions.ts";
 import { recordHash, StateHash, type RecordHash } from "./state_hash.ts";
 import { inSteps, runWithinBudget, type WorkBudget, type SlicedWork } from "./work.ts";
 
@@ -247,7 +249,9 @@ export class KeySpace {
    * revision never decreases.
    */
   *compact(revision: number, budget: WorkBudget, { retain = false } = {}): SlicedWork {
-    const target = Math.min(revision, this.revision);
+    // A watcher that has seen a skipped revision must not continue from it. Format (0.7.0): its own skips have no such rule.
+    const gapEnd = gapAround(this, revision)?.after ?? 0;
+    const target = epochOf(gapEnd) > 0 ? gapEnd : Math.min(revision, this.revision);
     if (target <= this.history.compactedRevision) return;
     yield* runWithinBudget(this.retained.beforeCompaction(this.history, target), budget);
     this.history.compactTo(target);

@@ -20,9 +20,9 @@ export function gapAround(keys: ReadableKeys, revision: number): RevisionGap | n
   return { before: next === 0 ? history.compactedRevision : versions.rows.modRevision(history.at(next - 1)), after };
 }
 
-/** The revision that lies `count` writes back. Only a gap that is shorter than `count` can count as writes. */
-export function revisionBefore(keys: ReadableKeys, count: number): number {
-  let revision = keys.revision - count;
+/** The revision that lies `count` writes before `newest`. Only a gap that is shorter than `count` can count as writes. */
+export function revisionBefore(keys: ReadableKeys, count: number, newest = keys.revision): number {
+  let revision = newest - count;
   for (let gap = gapAround(keys, revision); gap !== null; gap = gapAround(keys, revision))
     revision -= gap.after - gap.before;
   return revision;

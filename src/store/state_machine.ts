@@ -138,6 +138,8 @@ export interface KeyValueStore {
    * Revisions after `expiredRevision` are retained until it reaches that limit.
    */
   compactionDue(limits?: HistoryLimits): number | null;
+  /** The revision that lies `count` writes before `revision`. Skipped revisions do not count. */
+  revisionBefore(revision: number, count: number): number;
   /** Every lease, with its remaining time according to the log. Leases must not change during the iteration. */
   leases(): Iterable<LeaseTime>;
   /** The keys of the leases. Includes the effects of an entry that is partly applied. */

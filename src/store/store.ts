@@ -38,6 +38,7 @@ import type { Records } from "./records.ts";
 import { compactionDue, type HistoryLimits } from "./compaction_due.ts";
 import { scanCost } from "./scan_cost.ts";
 import { sealIn } from "./seal.ts";
+import { revisionBefore } from "./skipped_revisions.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 import { commandCost, WorkBudget } from "./work.ts";
@@ -325,6 +326,10 @@ export class Store implements KeyValueStore {
   compactionDue(limits: HistoryLimits = {}): number | null {
     const countsLarge = this.storage?.segments.isEnabled !== true;
     return this.isApplying ? null : compactionDue(this.state, countsLarge, limits);
+  }
+
+  revisionBefore(revision: number, count: number): number {
+    return revisionBefore(this.state.keys, count, revision);
   }
 
   get leaseIndex(): LeaseIndex {

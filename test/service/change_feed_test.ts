@@ -130,3 +130,20 @@ test("a compaction does not wait until the feed has read the previous values of 
   expect([feed.drainTo(store.revision), dropped]).toEqual([true, ["k99"]]);
   expect(readBytes).toBeLessThan((count * valueBytes) / 10);
 });
+
+test("the feed drops a subscriber that waits after a revision which is then skipped", () => {
+  const [store, dropped] = [new Store(), []];
+  const feed = new ChangeFeed(new VirtualClock(), {
+    hasChangesAfter: (revision) => store.revision > revision,
+    read(query, done) {
+      const reader = read(store, written(writeChanges, query));
+      done(reader.bytes(reader.remaining));
+    },
+  });
+  const range = { start: bytes(""), end: null };
+  feed.subscribe({ range, onChanges() {}, onDropped: (from) => dropped.push(from) }, { from: 9, storeRevision: 1 });
+  store.bumpRevision(1000);
+  apply(store, put("a", ""));
+  feed.drainTo(store.revision);
+  expect(dropped).toEqual([9]);
+});

@@ -52,6 +52,17 @@ test("only a large revision that a watcher holds is retained, and only for watch
   expect(thrown(() => get(store, "a", 4))).toMatchObject({ code: "COMPACTED" });
 });
 
+test("a watcher that has seen a skipped revision does not continue in retained changes", () => {
+  const store = new Store(1);
+  apply(store, put("old", "2"));
+  store.bumpRevision(1000);
+  apply(store, ...["a", "b", "c"].map((key) => put(key, "v".repeat(400_000))), delRange("a", null));
+  store.retained.heldRevision = 2;
+  apply(store, compact(store.revision));
+  const outcomeOf = (from: number) => thrown(() => changesFrom(store, from))?.code ?? "ok";
+  expect([2, 3, 4, 1001, 1002, 1003].map(outcomeOf)).toEqual(["ok", "ok", "COMPACTED", "COMPACTED", "ok", "ok"]);
+});
+
 test("the search for a large revision in a long history takes many slices", () => {
   const store = new Store(1);
   for (let round = 0; round < 10; round++) apply(store, ...Array.from({ length: 1000 }, (_, at) => put(`k${at}`, "v")));

@@ -86,7 +86,8 @@ export class Compactor {
     if (retention !== null) {
       const [ageMs, kept] = "ms" in retention ? [retention.ms, 0] : [0, retention.revisions];
       const intervalMs = Math.min(retentionIntervalMsMax, ageMs / 10 || Infinity);
-      const oldest = this.retentionSamples.record({ at: now, revision }, { ageMs, intervalMs }) - kept;
+      const sampled = this.retentionSamples.record({ at: now, revision }, { ageMs, intervalMs });
+      const oldest = this.store.revisionBefore(sampled, kept);
       this.retentionTarget = oldest > 1 ? oldest : 0; // revision 1 is the empty store
     }
     const isTooLarge = isOn && (memory.pinnedHistory > bytesMax || memory.history > alarmBytesMax);

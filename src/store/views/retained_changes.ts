@@ -53,6 +53,13 @@ export class RetainedRun {
     return this.changes[offset] ?? noRow;
   }
 
+  /** Whether `revision` lies within a gap of this run: as in the history, a watch may start at the end of the gap. */
+  isSkipped(revision: number): boolean {
+    const { firstRevision, lastRevision } = this.span;
+    const isBeforeEnd = revision >= firstRevision && revision + 1 < lastRevision;
+    return isBeforeEnd && this.firstFrom(revision) === this.firstFrom(revision + 3);
+  }
+
   aliasOf(lease: number): bigint {
     return this.aliases.get(lease) ?? 0n;
   }

@@ -53,6 +53,13 @@ test("etcd's retention compacts by age or every five minutes by count, even with
   expect(firstCompaction({ retention: { revisions: 10 } }, { autoCompaction: false })).toEqual([300, 292]);
 });
 
+test("etcd's retention by count does not count skipped revisions", () => {
+  const store = new Store();
+  apply(store, ...Array.from({ length: 20 }, () => put("a", "old")));
+  store.bumpRevision(1e15);
+  expect(firstCompaction({ retention: { revisions: 311 } }, { autoCompaction: false, store })).toEqual([300, 11]);
+});
+
 test("an alarm compacts the history with its values on disk to the limit, and logs why", () => {
   const [pressure, valueBytes, log] = [{ alarmBytesMax: 250_000 }, 100_000, []];
   const logger = { log: (...line) => log.push(line) };
