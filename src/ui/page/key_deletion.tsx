@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { isProtected } from "../../client/leases/protected_keys.ts";
 import { isLargeValue } from "../../wire/limits.ts";
+import * as api from "./api.ts";
 import { type Bytes, displayText, toUint8Array, valueOf } from "./bytes.ts";
 import { stateOf } from "./change_reads.ts";
 import { submitTo, useFormFocus } from "./form.tsx";
@@ -80,6 +81,10 @@ export function DeletedVersion({ name, revision }: { readonly name: Bytes; reado
   /** Whether the version could not be restored because its lease has ended. */
   const [isOrphaned, setOrphaned] = useState(false);
   const restore = async (version: Version, form: FormData): Promise<string | null> => {
+    // The condition of the write also holds in a space that was created again, or restored from before this delete.
+    const found = await api.getHistory(name, { below: revision + 1, limit: 1 });
+    if (found.ok && found.value.versions[0]?.mod_revision !== revision)
+      return "Nothing was changed: the history no longer has this delete.";
     const lease = isOrphaned ? 0 : (version.lease ?? 0);
     const value = valueOf(version);
     const query = { lease: lease || null, large: isLargeValue(value) || null, message: messageIn(form) };
