@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { CorruptError } from "../../../src/lib/errors.ts";
-import type { Entry, GroupId, Index, Membership } from "../../../src/raft/mod.ts";
+import type { Entry, EntryId, GroupId, Membership } from "../../../src/raft/mod.ts";
 import { inspectDirectory, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
 import { decodeMembership, defaultSpace } from "../../../src/wire/mod.ts";
 import { groupOfSpace } from "../../../src/recovery/survivor.ts";
@@ -26,9 +26,10 @@ export function showLog(request: RequestOf<"log show">, { runtime, output, globa
       out(jsonLine({ ...fields, entries: Array.from(entries, jsonOf), more: to < end }));
       return;
     }
-    if (output.mode === "table") out(lineOf(last, ["INDEX", "TERM", "KIND", "BYTES", "CONTENT"]));
+    const highest = { index: last, term: log.state(group)?.hardState.term ?? 0 };
+    if (output.mode === "table") out(lineOf(highest, ["INDEX", "TERM", "KIND", "BYTES", "CONTENT"]));
     for (const inspected of entries)
-      out(output.mode === "jsonl" ? jsonLine(jsonOf(inspected)) : lineOf(last, cellsOf(inspected)));
+      out(output.mode === "jsonl" ? jsonLine(jsonOf(inspected)) : lineOf(highest, cellsOf(inspected)));
     if (to < end) output.note(`${end - to} more entries, to ${end}: continue with --from ${to + 1}`);
   });
 }
@@ -98,11 +99,14 @@ export function contentText(entry: Entry): string {
   return names.join(", ") + (more > 0 ? `, and ${more} more commands` : "");
 }
 
-/** Sizes the columns by the last index, so that lines can be printed before all entries are read. */
-function lineOf(last: Index, [index = "", term = "", kind = "", bytes = "", content = ""]: readonly string[]): string {
-  const width = Math.max(5, String(last).length);
+/** Sizes the columns by the highest index and term, so that lines can be printed before all entries are read. */
+function lineOf(
+  highest: EntryId,
+  [index = "", term = "", kind = "", bytes = "", content = ""]: readonly string[],
+): string {
+  const [width, termWidth] = [Math.max(5, String(highest.index).length), Math.max(6, String(highest.term).length)];
   return (
-    `${index.padStart(width)}  ${term.padStart(6)}  ${kind.padEnd(10)}  ${bytes.padStart(8)}  ${content}`.trimEnd() +
+    `${index.padStart(width)}  ${term.padStart(termWidth)}  ${kind.padEnd(10)}  ${bytes.padStart(8)}  ${content}`.trimEnd() +
     "\n"
   );
 }
