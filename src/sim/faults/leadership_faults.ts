@@ -19,7 +19,8 @@ export const leadershipFaults = {
       const replicas = cluster.up.filter(({ node }) => node?.hosts(group) === true);
       if (replicas.length === 0 || replicas.some(({ node }) => epochOf(node?.inspect(group).term ?? 0) > 0)) return;
       const host = pick(random, replicas);
-      host.reportTerm(group, nextEpoch({ wallTimeMs: cluster.wallTime(), above: 0 }));
+      const peer = replicas.find((other) => other !== host) ?? host;
+      host.reportTerm(group, peer, nextEpoch({ wallTimeMs: cluster.wallTime(), above: 0 }));
     });
   },
   handovers: ({ cluster, random, timeoutMs, intervalMs, repeat, after, undoAfter }) => {

@@ -239,9 +239,9 @@ export class Reference {
       "compaction",
       () => `compacted to ${revision} of ${this.store.revision}, which retains less than the settings require`,
     );
-    this.step(
-      (store) => (store.compactedRevision = Math.max(store.compactedRevision, Math.min(revision, store.revision))),
-    );
+    const gap = this.store.gaps.find(({ before, after }) => before < revision && revision < after);
+    const target = gap?.after ?? Math.min(revision, this.store.revision);
+    this.step((store) => (store.compactedRevision = Math.max(store.compactedRevision, target)));
   }
 
   private execute(command: Command | null): void {

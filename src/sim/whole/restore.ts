@@ -45,24 +45,17 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   await makeCall(survivor, plainCall("library", "put"));
   const followers = keyViews(survivor, keyPrefix).map((view) => new Follower(survivor, view));
   for (const follower of followers) cluster.spawn(follower.run());
-  const watch = library.watch({ prefix: keyPrefix }, { initial: true });
-  await watch.next();
-  const watchErrors: ProaError[] = [];
-  cluster.spawn(Array.fromAsync(watch).catch((error: unknown) => watchErrors.push(asProaError(error))));
+  const hasWatchEnded = await watchUntilCompacted(survivor);
 
   const restores = new Restores(cluster, backup.bytes);
   // A directory may be restored long before it is started, even before that of the first restore.
-  const secondAt = null;
+  const secondAt = happens(random, 0.5) ? cluster.wallTime() : null;
   await restores.replaceCluster(null);
   const workload = new Workload(cluster);
   workload.startKeyClients();
   await new Availability(cluster).checkRecovery();
-  const hasNoticed = () => lock.lost.aborted && watchErrors[0]?.code === "COMPACTED";
-  await cluster.eventually(
-    hasNoticed,
-    "U15",
-    () => `a lock or a watch has outlived its cluster: ${watchErrors[0]?.message}`,
-  );
+  const hasNoticed = () => lock.lost.aborted && hasWatchEnded();
+  await cluster.eventually(hasNoticed, "U15", () => "a lock or a watch has outlived its cluster");
   const isRegistered = () => registration.error === null && survivor.reference.store.keys.has("/survivor");
   await cluster.eventually(isRegistered, "U15", () => `a key was not registered again: ${registration.error?.message}`);
   await workload.stop();
@@ -81,14 +74,15 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
 
   // The second cluster has the id of the first, so only its numbers tell them apart.
   if (restores.isClockAhead) {
+    const hasSecondWatchEnded = await watchUntilCompacted(survivor);
     await restores.replaceCluster(secondAt);
     const next = new Workload(cluster);
     next.startKeyClients();
     await new Availability(cluster).checkRecovery();
     await cluster.eventually(
-      () => first.lost.aborted,
+      () => first.lost.aborted && hasSecondWatchEnded(),
       "U15",
-      () => "a lock has outlived the first restored cluster",
+      () => "a lock or a watch has outlived the first restored cluster",
     );
     await next.stop();
     const second = await takeLock();
@@ -98,6 +92,15 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   }
   library.close();
   await checkEmptyCluster(cluster);
+}
+
+/** Starts a watch. The result tells whether it has failed with COMPACTED. */
+async function watchUntilCompacted({ cluster, library }: Session): Promise<() => boolean> {
+  const watch = library.watch({ prefix: keyPrefix }, { initial: true });
+  await watch.next();
+  let code = "";
+  cluster.spawn(Array.fromAsync(watch).catch((error: unknown) => ({ code } = asProaError(error))));
+  return () => code === "COMPACTED";
 }
 
 /** All nodes return with empty disks, and create a cluster with the same id. */

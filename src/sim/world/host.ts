@@ -286,9 +286,9 @@ export class Host {
     this.deliver("input", () => this.running.transport.onPeerDown?.(peer));
   }
 
-  /** Tells the node that a peer is in `term`, as the peer's rejection of a pre-vote does. */
-  reportTerm(group: GroupId, term: Term): void {
-    const envelope = { group, from: this.id + 1, to: this.id, term, directory: 0 };
+  /** Tells the node that `peer` is in `term`, as the peer's rejection of a pre-vote does. */
+  reportTerm(group: GroupId, peer: Host, term: Term): void {
+    const envelope = { group, from: peer.id, to: this.id, term, directory: peer.disk.directoryNumber };
     const message = { kind: "RequestPreVoteResponse", ...envelope, granted: false, campaignTerm: 0 } as const;
     this.deliver("input", () => this.running.transport.onMessage(message));
   }

@@ -92,6 +92,7 @@ test("the commands of the store save, describe, restore and recover a replica wi
     expect(await succeed("snapshot", "save", online, ...connection)).toContain("saved 12 commands");
     await replica.stop();
     expect(await succeed("snapshot", "save", offline, "--data", data)).toContain("saved 12 commands");
+    let lastTerm = 1e15;
     for (const file of [online, offline]) {
       expect(await succeed("snapshot", "info", file)).toContain("12, of a proa/raft replica");
       const restore = ["snapshot", "restore", file, "--id", "1", "--servers", servers, "--data", `${file}.data`];
@@ -99,10 +100,13 @@ test("the commands of the store save, describe, restore and recover a replica wi
       expect(await succeed(...restore)).toContain("restored 12 commands");
       await using restored = await start(1, { data: `${file}.data` });
       await expectWhole(restored);
-      expect(restored.status().term).toBeGreaterThan(1_000_000);
+      expect(restored.status().term).toBeGreaterThan(lastTerm);
+      lastTerm = restored.status().term;
     }
     expect(await succeed("node", "recover", "--data", data, "--yes")).toContain(`servers: "${servers}"`);
-    await expectWhole(await start(1));
+    const recovered = await start(1);
+    await expectWhole(recovered);
+    expect(recovered.status().term).toBeGreaterThan(lastTerm);
   }));
 
 test("the sample of a replica's backup is restored", () =>
