@@ -27,7 +27,7 @@ export type {
   WatchSelection,
   WriteResult,
 } from "./client/calls.ts";
-export type { Admin, MemberChangeOptions, MemberReference, SpaceVoters } from "./client/admin.ts";
+export type { Admin, MemberChangeOptions, MemberReference, SpaceRemovalOptions, SpaceVoters } from "./client/admin.ts";
 export type { Conflict } from "./client/apply/conflicts.ts";
 export type { ApplyConflict, ApplyOptions, ApplyResult, HotfixOptions } from "./client/apply/from_object.ts";
 export type { UndoOptions } from "./client/apply/undo.ts";

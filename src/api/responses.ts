@@ -348,14 +348,20 @@ export const space = z.object({
 export const spaceChangeResult = space.extend({
   moving: z.literal(true).optional().describe("the request has set voters, and has not waited for the move"),
 });
-export const spaces = z.object({ spaces: z.array(space) });
+export const spaces = z.object({
+  spaces: z.array(space),
+  reserved: z
+    .array(z.object({ name: text, unconfirmed: ids.describe("the nodes that must confirm the removal or leave") }))
+    .optional()
+    .describe("the names that cannot be used yet, because their removal was forced"),
+});
 export const spaceRemoveResult = z.object({
   removed: text,
   unconfirmed: ids
     .optional()
     .describe(
-      "nodes that have not confirmed the removal and may be a majority of the space; if they still run, they accept " +
-        "writes that will be lost, so stop them before the name is used again",
+      "only after a forced removal: possible voters that have not confirmed it; if they still run, they may accept " +
+        "writes that will be lost",
     ),
 });
 export const authEnabled = z.object({ enabled: z.boolean() });

@@ -160,8 +160,9 @@ export const apiRoutes = {
   "DELETE /v1/spaces/{space}": {
     summary: "Remove a space and all of its data",
     needs: "root",
+    query: { force: flag("remove the space even without a quorum of its voters, whose further writes are then lost") },
     response: "spaceRemoveResult",
-    errors: [404, 503],
+    errors: [404, 409, 503, 504],
   },
   "GET /v1/backup": {
     summary: "The backup schedule and the result of its last run",

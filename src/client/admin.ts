@@ -14,7 +14,8 @@ import { throwIfAborted, unlessAborted } from "../lib/sleep.ts";
 import { outcomeError } from "./outcomes.ts";
 import { servicePortOffset } from "../api/server_list.ts";
 import { type Platform, randomHex, systemPlatform } from "../runtime/platform.ts";
-import { supportedLevel } from "../wire/mod.ts";
+import { removalNeedsUpgradeError } from "../api/space_removal.ts";
+import { defaultSpace, featureLevels, supportedLevel } from "../wire/mod.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
 import { unknownFieldError } from "./arguments.ts";
 
@@ -25,6 +26,12 @@ export type MemberReference = number | string;
 export interface MemberChangeOptions extends CallOptions {
   /** Runs the checks and returns the result, but changes nothing. */
   readonly dryRun?: boolean | undefined;
+}
+
+/** The options of the removal of a space. */
+export interface SpaceRemovalOptions extends CallOptions {
+  /** Removes the space even without a quorum of its voters. Writes that those voters still accept are lost. */
+  readonly force?: boolean | undefined;
 }
 
 /** The members that replicate a space. */
@@ -159,11 +166,23 @@ export class Admin {
   }
 
   /**
-   * Removes a space and all of its data. If the result has `unconfirmed`, those nodes may keep accepting writes that will
-   * be lost. Stop them before you use the name again.
+   * Removes a space and all of its data. Rejects with MEMBERSHIP_REFUSED if the space has no quorum, unless `force` is set.
+   * The result may then list nodes in `unconfirmed`, for which the name stays reserved.
    */
-  removeSpace(name: string, options?: CallOptions): Promise<Json<"spaceRemoveResult">> {
-    return this.call("DELETE /v1/spaces/{space}", { name }, `remove the space ${name}`, options);
+  async removeSpace(name: string, options: SpaceRemovalOptions = {}): Promise<Json<"spaceRemoveResult">> {
+    const [route, action] = ["DELETE /v1/spaces/{space}", `remove the space ${name}`] as const;
+    this.checkOptions("spaceRemoval", options, "admin");
+    const force = (options as SpaceRemovalOptions | null)?.force ?? false;
+    try {
+      return await this.call(route, { name, query: { force } }, action, options);
+    } catch (error) {
+      // Compatibility (0.7.0): such a node forces every removal, and rejects the parameter whatever its value.
+      if (!(error instanceof ProaError) || error.code !== "INVALID_REQUEST" || name === defaultSpace) throw error;
+      const { level } = await this.status(limitsOf(options)).catch(() => ({ level: undefined }));
+      if (level === undefined || level.agreed >= featureLevels.seals) throw error;
+      if (force) return this.call(route, { name, query: {} }, action, options);
+      throw removalNeedsUpgradeError(name);
+    }
   }
 
   /** Returns whether authentication is enabled, and the user and roles of this client. */
@@ -382,6 +401,7 @@ export class Admin {
 
 const specialKinds: Partial<Record<RouteName, CallKind>> = {
   "POST /v1/members": "memberChange",
+  "DELETE /v1/spaces/{space}": "spaceRemoval",
   "POST /v1/auth/token": "signIn",
   "POST /v1/join/tokens": "joinToken",
 };

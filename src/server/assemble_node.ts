@@ -14,6 +14,7 @@ import { foundCluster } from "./founding.ts";
 import { GuardedTransport, HealthMonitor, type MonitorOptions } from "./health/mod.ts";
 import { type Member, memberOf } from "./member.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
+import { removalTask } from "./removal_task.ts";
 import { SpareKeeper } from "./spares/spare_keeper.ts";
 import { createService, type Service, type ServiceOptions } from "./service_port.ts";
 import { withHostField } from "./host_field.ts";
@@ -143,7 +144,7 @@ async function openPorts(
     etcd,
     serve(tasksOf) {
       running.defer(() => drain(node, service, etcd));
-      for (const task of [floor, new SpareKeeper(node, logger), ...(tasksOf?.(context) ?? [])])
+      for (const task of [floor, new SpareKeeper(node, logger), removalTask(node), ...(tasksOf?.(context) ?? [])])
         running.defer(startTask(task, context, logger));
     },
   };

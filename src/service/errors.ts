@@ -268,6 +268,11 @@ export function isResponseTooLarge({ message }: ProaError): boolean {
   return message === responseTooLargeError().message;
 }
 
+/** For a space that is sealed, or that was removed after the request had found it. */
+export function removedSpaceError(): ProaError {
+  return new ProaError("NO_SPACE", "Cannot find the space: it was removed", { hint: proa`space ls` });
+}
+
 /** For a space that this node does not know. It may have missed the creation, so it must not say that there is none. */
 export function unconfirmedSpaceError(id: NodeId): ProaError {
   const reason = `node ${id} does not know it, and reaches no leader to confirm that it does not exist`;

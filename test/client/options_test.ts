@@ -17,7 +17,7 @@ const ignore = () => undefined;
 const harmless = {
   ...{ timeoutMs: 1000, signal: new AbortController().signal, repeatUnknown: false },
   ...{ ca: "x", cert: "x", mode: "x", clientCertificates: "x", key: "x", start: 1 },
-  ...{ large: true, allowEmpty: true, allowAnyPrefix: true, allowShrink: true, consistency: "stale" },
+  ...{ large: true, allowEmpty: true, allowAnyPrefix: true, allowShrink: true, force: true, consistency: "stale" },
   ...{ keysOnly: true, times: true, values: true, initial: true, previous: true, progress: true, shared: true },
   ...{ id: 77, name: "x", value: "x", command: "x", atomic: true, asDeployment: true },
   ...{ onConnectionChange: ignore, onRenewed: ignore, onWaiting: ignore },

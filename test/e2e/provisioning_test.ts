@@ -163,7 +163,7 @@ extendedTest(
     const joining = c.join(a);
     await until("the join is rejected", () => c.log.includes("no quorum in the space solo"));
     expect((await a.admin.space("trio")).voters).toEqual([1, 2, 3]);
-    await a.admin.removeSpace("solo");
+    await a.admin.removeSpace("solo", { force: true });
     await joining;
     expect((await a.admin.space("trio")).voters).toEqual([1, 2, 4]);
     await a.kill();

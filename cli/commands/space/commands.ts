@@ -77,14 +77,18 @@ const rm = command({
   description:
     "Reports what would be lost and asks for confirmation. Without a terminal, or with --json, --yes is required; " +
     "otherwise the command changes nothing and exits with 2. Roles keep their permissions on the space, which " +
-    "apply to any later space of the same name. The revisions and fencing tokens of such a space start again at 1. " +
-    "The command warns if a majority of the space's voters is down or cut off. If those nodes still run, they keep " +
-    "accepting writes that will be lost, so stop them before you use the name again.",
+    "apply to any later space of the same name. The command fails if the space has no quorum, because " +
+    "voters that are cut off would keep accepting writes. With --force, those writes are lost, and the name stays " +
+    "reserved until each of these voters has confirmed the removal or has left the cluster.",
   args: { name },
-  options: { yes: flag("skip the confirmation", "y") },
+  options: {
+    force: flag("remove the space even if a majority of its voters is down or cut off"),
+    yes: flag("skip the confirmation", "y"),
+  },
   examples: [
     { command: "proa backup save --space team-a team-a.snapshot", description: "back up the space first" },
     { command: "proa space rm team-a --yes", description: "in a script" },
+    { command: "proa space rm team-a --force", description: "its voters are gone for good" },
   ],
 });
 

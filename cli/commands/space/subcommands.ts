@@ -8,9 +8,7 @@ import type { Admin } from "../../../src/client/admin.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 import { unfinishedMoveError } from "../../../src/api/unfinished_move.ts";
-import { clusterAccessOf } from "../../client/client.ts";
 import { warn } from "../../output/output.ts";
-import { majorityAmong } from "../../../src/api/space_majority.ts";
 import { nodesWith } from "../../../src/lib/phrases.ts";
 import { adminOf } from "../../client/admin.ts";
 import type { RequestOf } from "../index.ts";
@@ -43,14 +41,24 @@ export async function ls(_request: unknown, context: Context): Promise<void> {
   context.output.result(response, () =>
     table(
       ["SPACE", "LEADER", "VOTERS", ...rightAligned("KEYS", "SIZE", "QUOTA")],
-      response.spaces.map((space) => [
-        space.name,
-        numberOrDash(space.leader),
-        votersText(space, clusterVoters),
-        numberOrDash(space.keys),
-        space.bytes === null ? "–" : sizeText(space.bytes),
-        quotaText(space),
-      ]),
+      [
+        ...response.spaces.map((space) => [
+          space.name,
+          numberOrDash(space.leader),
+          votersText(space, clusterVoters),
+          numberOrDash(space.keys),
+          space.bytes === null ? "–" : sizeText(space.bytes),
+          quotaText(space),
+        ]),
+        ...(response.reserved ?? []).map(({ name, unconfirmed }) => [
+          name,
+          "–",
+          `removed, reserved for ${unconfirmed.join(",")}`,
+          "–",
+          "–",
+          "–",
+        ]),
+      ],
     ),
   );
 }
@@ -73,53 +81,34 @@ export async function show({ name }: RequestOf<"space show">, context: Context):
   });
 }
 
-export async function remove({ name, yes }: RequestOf<"space rm">, context: Context): Promise<void> {
+export async function remove({ name, force, yes }: RequestOf<"space rm">, context: Context): Promise<void> {
   // The node always rejects the removal of the default space.
-  if (!yes && name !== defaultSpace) await confirm(name, context);
-  const response = await adminOf(context).removeSpace(name);
+  if (!yes && name !== defaultSpace) await confirm(name, force, context);
+  const response = await adminOf(context).removeSpace(name, { force });
   const { unconfirmed } = response;
-  if (unconfirmed !== undefined)
-    warn(lostWritesWarning(`${nodesWith(unconfirmed, "has", "have")} not confirmed the removal`, name));
+  if (unconfirmed !== undefined) {
+    warn(
+      `${nodesWith(unconfirmed, "has", "have")} not confirmed the removal: voters that still run may grant locks and ` +
+        `accept writes that will be lost; to use the name ${name} again, reconnect each of these nodes, or stop and remove it`,
+    );
+  }
   context.output.confirmation(response, `ok removed space ${name}`);
 }
 
 /** Returns if the user confirms. Throws USAGE for any other answer, or if there is no terminal to prompt on. */
-async function confirm(name: string, context: Context): Promise<void> {
-  const [{ keys }, cutOff] = await Promise.all([
-    adminOf(context)
-      .space(name)
-      .catch(failAs(`remove the space ${name}`)),
-    cutOffMajority(name, context),
-  ]);
-  if (cutOff.length > 0) warn(lostWritesWarning(`${nodesWith(cutOff, "is", "are")} down or cut off`, name));
-  const lost = keys === null ? "all of its keys" : keys === 1 ? "its key" : `its ${keys} keys`;
-  if (!canAsk(context.output))
+async function confirm(name: string, force: boolean, context: Context): Promise<void> {
+  const { keys } = await adminOf(context)
+    .space(name)
+    .catch(failAs(`remove the space ${name}`));
+  const stored = keys === null ? "all of its keys" : keys === 1 ? "its key" : `its ${keys} keys`;
+  const lost = force ? `${stored} and any write that cut-off voters still accept` : stored;
+  if (!canAsk(context.output)) {
+    const command = force ? proa`space rm ${name} --force --yes` : proa`space rm ${name} --yes`;
     throw new ProaError("USAGE", `Cannot remove the space ${name} without --yes: ${lost} would be lost`, {
-      hint: ["nothing was changed; to continue anyway: ", proa`space rm ${name} --yes`],
+      hint: ["nothing was changed; to continue anyway: ", command],
     });
-  await requireConfirmation(`Remove the space ${name} with ${lost}?`);
-}
-
-/** The nodes that a removal would not reach, if they may be a majority of the space. The removal itself checks again. */
-async function cutOffMajority(name: string, context: Context): Promise<readonly number[]> {
-  const nodesOf = async (space: string): Promise<Json<"nodes">["nodes"]> =>
-    (await clusterAccessOf(context).clientFor(space).call("GET /v1/nodes", {}, "list the nodes")).nodes;
-  try {
-    const [inDefault, inSpace] = await Promise.all([nodesOf(defaultSpace), nodesOf(name)]);
-    const cutOff = inDefault.filter(({ status }) => status === null || status.leader === null).map(({ id }) => id);
-    const replicas = inSpace.flatMap(({ status }) => (status === null || status.role === "none" ? [] : status.members));
-    return majorityAmong(cutOff, replicas);
-  } catch (error) {
-    if (error instanceof ProaError) return []; // the lookup of the space reports the failure
-    throw error;
   }
-}
-
-function lostWritesWarning(finding: string, name: string): string {
-  return (
-    `${finding}, and may hold the majority of the space ${name}: if that majority still runs, it keeps granting locks ` +
-    "and accepting writes that will be lost; stop it before you use the name again"
-  );
+  await requireConfirmation(`Remove the space ${name} with ${lost}?`);
 }
 
 function bodyOf({ voters, quota }: RequestOf<"space create">): Omit<Parameters<Admin["changeSpace"]>[1], "wait"> {

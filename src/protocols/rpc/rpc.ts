@@ -18,7 +18,7 @@ import { holdUntilCaughtUp, isGateOpen } from "../../service/access/startup_gate
 import { deny } from "../../service/call.ts";
 import { spaceStatus } from "../../service/cluster/status_json.ts";
 import type { ServiceContext } from "../../service/context.ts";
-import { notCaughtUpError, unconfirmedSpaceError } from "../../service/errors.ts";
+import { notCaughtUpError, removedSpaceError, unconfirmedSpaceError } from "../../service/errors.ts";
 import { groupZero, spaceOf } from "../../service/group.ts";
 import type { ServiceLimits } from "../../service/limits.ts";
 import { type ServiceRequest, failed, isCausedByContent, type ServiceOutcome } from "../../service/request.ts";
@@ -267,7 +267,9 @@ class RpcSession implements WebSocketReceiver {
     const isNamed = space !== null && request.group === groupZero;
     const missing = isNamed
       ? spaces.unknown(space)
-      : invalidRequest(request.kind, `there is no group ${request.group}`);
+      : context.node.spaces.wasRemoved(request.group)
+        ? removedSpaceError()
+        : invalidRequest(request.kind, `there is no group ${request.group}`);
     this.end(
       { ...request, group: groupZero },
       failed(deny({ context, caller, label: labels[request.kind] }, denial ?? missing)),

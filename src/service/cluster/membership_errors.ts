@@ -47,7 +47,7 @@ export function blockedError(
         "start the nodes that are down; if a space has lost its majority permanently, save it with ",
         proa`backup save --space NAME --consistency stale`,
         ", then ",
-        proa`space rm NAME`,
+        proa`space rm NAME --force`,
       ],
     );
   }

@@ -4,7 +4,7 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { defaultSpace } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
-import { unconfirmedSpaceError } from "../errors.ts";
+import { removedSpaceError, unconfirmedSpaceError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
 
@@ -39,6 +39,7 @@ export class ServedSpaces<Context extends StoppableContext> {
     const { node } = options;
     this.stopListening = node.onChange((group) => {
       if (this.contexts.has(group) && !node.hosts(group)) this.end(group);
+      else this.endWatchesIfSealed(group);
     });
   }
 
@@ -65,7 +66,10 @@ export class ServedSpaces<Context extends StoppableContext> {
   /** The handler context of `space`, which this node must host. */
   contextOf(space: NamedSpace): Context {
     let context = this.contexts.get(space.id);
-    if (context === undefined) this.contexts.set(space.id, (context = this.options.newContext(space)));
+    if (context === undefined) {
+      this.contexts.set(space.id, (context = this.options.newContext(space)));
+      this.endWatchesIfSealed(space.id);
+    }
     return context;
   }
 
@@ -82,6 +86,11 @@ export class ServedSpaces<Context extends StoppableContext> {
   stop(): void {
     this.stopListening();
     for (const group of [...this.contexts.keys()]) this.end(group);
+  }
+
+  /** The node may be cut off from `default`, and so keep the replica for a long time. */
+  private endWatchesIfSealed(group: GroupId): void {
+    if (this.options.node.sealOf(group) !== null) this.contexts.get(group)?.watches.stop(removedSpaceError());
   }
 
   private end(group: GroupId): void {

@@ -2,6 +2,7 @@
 import { written } from "../../lib/byte_writer.ts";
 import { decodeStart } from "../../lib/codec.ts";
 import { type Hint, invalidRequest, proa, ProaError } from "../../lib/errors.ts";
+import { nodesWith } from "../../lib/phrases.ts";
 import { isSpaceName, spaceNameError } from "../../lib/space_name.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import {
@@ -10,16 +11,17 @@ import {
   defaultSpace,
   featureLevels,
   readResult,
+  type Reservation,
   type Space,
   type SpaceChange,
   spaceRejection,
   writeSpaceChange,
 } from "../../wire/mod.ts";
+import { ownCaller } from "../access/access.ts";
 import { spacesEvent } from "../access/audit_events.ts";
 import { awaitApplied, type Call, catchUp, submit, afterChange } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
-import { awaitRemoval, surveyReplicas } from "./removal_check.ts";
 import { awaitSpaceVoters } from "./space_voters.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
 
@@ -46,6 +48,10 @@ export async function createSpace(call: Call, name: string, options: SpaceOption
       hint: ["once every node runs this release, run ", proa`cluster upgrade`],
     });
   }
+  const reserved = node.spaces.reservationOf(name);
+  if (reserved !== null) await releaseName(call, reserved); // its last node may have just left the cluster
+  const reservation = node.spaces.reservationOf(name);
+  if (reservation !== null) throw reservedError("MEMBERSHIP_REFUSED", "create", reservation);
   const result = await change(call, name, {
     kind: "create",
     name,
@@ -77,16 +83,20 @@ export async function changeSpace(
   return voters === undefined || (wait && (await awaitSpaceVoters(call, (space) => space.id === id)).length === 0);
 }
 
-/** Removes the space and all of its data. Returns the nodes that may keep serving it, because they lack the removal. */
-export async function removeSpace(call: Call, name: string): Promise<readonly NodeId[]> {
-  const space = await newestSpace(call, name, "remove");
-  const replicas = await surveyReplicas(call, space);
-  await change(call, name, { kind: "remove", id: space.id });
-  return awaitRemoval(call, replicas);
+/** Takes the nodes out of `reservation` that this node knows to be rid of the removed space. */
+export async function releaseName(call: Call, reservation: Reservation): Promise<void> {
+  const nodes = call.context.node.clearedNodes(reservation);
+  if (nodes.length === 0) return;
+  await submitSpaceChange({ ...call, caller: ownCaller }, reservation.name, {
+    kind: "release",
+    id: reservation.id,
+    nodes,
+  });
+  await awaitApplied(call);
 }
 
 /** Reads a space linearizably. Throws NOT_FOUND, or INVALID_REQUEST for `default`. */
-async function newestSpace(call: Call, name: string, action: string): Promise<Space> {
+export async function newestSpace(call: Call, name: string, action: string): Promise<Space> {
   if (name === defaultSpace) {
     throw invalidRequest(
       `${action} the space ${defaultSpace}`,
@@ -96,11 +106,13 @@ async function newestSpace(call: Call, name: string, action: string): Promise<Sp
   }
   await catchUp(call);
   const space = call.context.node.spaces.named(name);
-  if (space === null) throw noSuchSpace(name, action);
+  if (space === null) throw noSuchSpace(call, name, action);
   return space;
 }
 
-export function noSuchSpace(name: string, action: string): ProaError {
+export function noSuchSpace({ context }: Call, name: string, action: string): ProaError {
+  const reservation = context.node.spaces.reservationOf(name);
+  if (reservation !== null) return reservedError("NOT_FOUND", action, reservation);
   return new ProaError(
     "NOT_FOUND",
     `Cannot ${action} the space ${JSON.stringify(withoutCredentials(name).slice(0, 64))}: it does not exist`,
@@ -108,6 +120,16 @@ export function noSuchSpace(name: string, action: string): ProaError {
       hint: proa`space ls`,
     },
   );
+}
+
+function reservedError(code: ProaError["code"], action: string, { name, nodes }: Reservation): ProaError {
+  const reason = `its removal was forced, and the name is reserved because ${nodesWith(nodes, "has", "have")} not confirmed`;
+  return new ProaError(code, `Cannot ${action} the space ${name}: ${reason}`, {
+    hint: [
+      "start or reconnect each of these nodes, or stop it for good and remove it: ",
+      proa`cluster remove ${nodes[0] ?? "ID"}`,
+    ],
+  });
 }
 
 /** Reads the cluster's voters linearizably. They are the initial voters of a space that specifies none. */
@@ -143,17 +165,20 @@ const writeDirectory = operation<{ readonly name: string; readonly what: SpaceCh
   action: "change the spaces",
   need: "root",
   audit: ({ name, what }) => spacesEvent(name, what),
-  run(call, { name, what }) {
-    const body = written(writeSpaceChange, what);
-    return submit(call, { kind: "write", consistency: "linearizable", count: 1, body }, (response) => {
-      const result = readResult(response);
-      if (result.status === "spaceRefused") throw spaceChangeError(result, name, what.kind);
-      return { ...result, body: result.body?.slice() };
-    });
-  },
+  run: (call, { name, what }) => submitSpaceChange(call, name, what),
 });
 
-function spaceChangeError({ body }: CommandResult, name: string, action: SpaceChange["kind"]): ProaError {
+/** Resolves once the change is committed. The caller audits it. */
+export function submitSpaceChange(call: Call, name: string, what: SpaceChange): Promise<CommandResult> {
+  const body = written(writeSpaceChange, what);
+  return submit(call, { kind: "write", consistency: "linearizable", count: 1, body }, (response) => {
+    const result = readResult(response);
+    if (result.status === "spaceRefused") throw spaceChangeError(call, result, name, what.kind);
+    return { ...result, body: result.body?.slice() };
+  });
+}
+
+function spaceChangeError(call: Call, { body }: CommandResult, name: string, action: SpaceChange["kind"]): ProaError {
   const violation = decodeStart(spaceRejection, body);
   switch (violation.reason) {
     case "exists":
@@ -161,11 +186,11 @@ function spaceChangeError({ body }: CommandResult, name: string, action: SpaceCh
         hint: proa`space show ${name}`,
       });
     case "reserved":
-      return new ProaError("ALREADY_EXISTS", `Cannot create the space ${name}: its name is still reserved`, {
+      return new ProaError("MEMBERSHIP_REFUSED", `Cannot create the space ${name}: its name is reserved`, {
         hint: proa`space show ${name}`,
       });
     case "noSpace":
-      return noSuchSpace(name, action);
+      return noSuchSpace(call, name, action);
     case "tooMany":
       return invalidRequest(
         `create the space ${name}`,

@@ -64,7 +64,7 @@ export const libraryWrites = {
   "Admin.raiseLevel": [],
   "Admin.createSpace": [],
   "Admin.changeSpace": [],
-  "Admin.removeSpace": [],
+  "Admin.removeSpace": ["force"],
   "Admin.setAuth": [],
   "Admin.addUser": [],
   "Admin.changeUser": [],

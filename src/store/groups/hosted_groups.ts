@@ -82,6 +82,8 @@ export class HostedGroups {
   private readonly snapshotSlots: SnapshotSlots;
   /** The index in the directory's log at which this node last dropped a group. */
   private droppedAt: Index;
+  /** The drops that are not durable yet. */
+  private pendingDrops = 0;
   private cancelDeletion: () => void = () => undefined;
   /** The directory that {@link reconcile} last processed. */
   private reconciledDirectory: Spaces | null = null;
@@ -164,6 +166,11 @@ export class HostedGroups {
     if (group === groupZero || view.leader !== null || view.isVoter) return false;
     const isUnwanted = this.directory.byId(group)?.voters?.includes(view.id) === false;
     return isUnwanted && !membersOf(view.committedMembership).includes(view.id);
+  }
+
+  /** Whether this node has no replica of the removed `group`, and would find none after a power cut. */
+  isRidOf(group: GroupId): boolean {
+    return !this.has(group) && this.pendingDrops === 0;
   }
 
   of(group: GroupId): HostedGroup<StoreMachine> {
@@ -363,7 +370,9 @@ export class HostedGroups {
     }
     this.droppedAt = this.zero.group.machine.appliedIndex;
     // Snapshots are deleted only after the drop is durable, when no stored state refers to them.
+    this.pendingDrops++;
     storage.drop(groups, this.droppedAt, () => {
+      this.pendingDrops--;
       for (const group of groups) snapshots.removeAllBut(group, []);
     });
     this.deleteLeftovers();

@@ -5,10 +5,10 @@
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog, EventData } from "../../events/mod.ts";
 import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, KeyValueStore, ValueLoad } from "../mod.ts";
-import { bytesReadBy, OrderCache, responseBytesOf } from "../mod.ts";
+import { bytesReadBy, OrderCache, responseBytesOf, sealIn } from "../mod.ts";
 import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
-import type { CommitFloor, GroupId, NodeId, RaftState, Server } from "../../raft/mod.ts";
+import { type CommitFloor, type GroupId, membersOf, type NodeId, type RaftState, type Server } from "../../raft/mod.ts";
 import {
   type CatchUpState,
   assertLimits,
@@ -26,7 +26,7 @@ import {
   AddressBook,
 } from "../../driver/mod.ts";
 import type { Transport } from "../../transport/mod.ts";
-import { floorLevel, someCommand } from "../../wire/mod.ts";
+import { floorLevel, type Reservation, someCommand } from "../../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import { type NodeHealth, noopHealth } from "./health.ts";
 import { groupZero, HostedGroups } from "./hosted_groups.ts";
@@ -53,6 +53,8 @@ export class Node implements NodeService {
   isFounder = false;
   floorObstacle: string | null = null;
   readonly integrity: Integrity;
+  /** The hosted groups whose seal has been announced. */
+  readonly sealedGroups = new Set<GroupId>();
   /** The health monitor sets its size. */
   readonly orders = new OrderCache(() => this.clock.now());
   private readonly options: NodeConfig;
@@ -99,6 +101,7 @@ export class Node implements NodeService {
       afterTurn: (groups) => {
         this.groups.reconcile();
         this.announceClusterState();
+        for (const { id } of groups) this.announceSeal(id);
         this.integrity.afterTurn(groups);
         if (!this.hasSpaces) return;
         for (const hosted of groups) quiescent.wakeIfLeaderLost(hosted);
@@ -126,6 +129,7 @@ export class Node implements NodeService {
       onDropped: (hosted) => {
         this.turns.delete(hosted);
         this.integrity.delete(hosted);
+        this.sealedGroups.delete(hosted.id);
       },
     });
     this.boot = this.groups.zero.events.boot;
@@ -268,6 +272,15 @@ export class Node implements NodeService {
   /** Like {@link hosts}, but includes a replica that serves no requests. */
   hasReplica(group: GroupId): boolean {
     return this.groups.has(group);
+  }
+
+  sealOf(group: GroupId): number | null {
+    return group !== groupZero && this.groups.has(group) ? sealIn(this.storeOf(group).records) : null;
+  }
+
+  clearedNodes({ id: group, nodes }: Reservation): readonly NodeId[] {
+    const members = membersOf(this.groups.zero.group.raft.view.committedMembership);
+    return nodes.filter((id) => (id === this.id ? this.groups.isRidOf(group) : !members.includes(id)));
   }
 
   locate(group: GroupId): readonly NodeId[] {
@@ -529,6 +542,12 @@ export class Node implements NodeService {
     if (level > (announced?.level ?? level))
       for (const group of this.ledGroups) if (group !== groupZero) this.maintain(group);
     if (announced !== null || level > 0) this.notify(groupZero);
+  }
+
+  private announceSeal(group: GroupId): void {
+    if (this.sealOf(group) === null || this.sealedGroups.has(group)) return;
+    this.sealedGroups.add(group);
+    this.notify(group);
   }
 
   private notify(group: GroupId): void {

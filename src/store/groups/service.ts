@@ -29,6 +29,7 @@ import type {
   WriteRequest,
 } from "../../driver/mod.ts";
 import type { SnapshotMeta } from "../../storage/snapshots.ts";
+import type { Reservation } from "../../wire/mod.ts";
 import type { NodeHealth } from "./health.ts";
 import type { Integrity } from "./integrity/mod.ts";
 import type { GuardedChange, GuardedOutcome } from "./removals.ts";
@@ -74,6 +75,10 @@ export interface NodeService {
   readonly records: Records;
   /** Whether this node is currently a member of the group. The other methods accept only hosted groups. */
   hosts(group: GroupId): boolean;
+  /** The highest revision or lease id of a space whose seal this node has applied; otherwise null. Accepts any group. */
+  sealOf(group: GroupId): number | null;
+  /** The nodes of `reservation` that this node knows to be rid of the space: itself, and the nodes that have left. */
+  clearedNodes(reservation: Reservation): readonly NodeId[];
   /** The nodes to contact for a group that this node does not host, best first. */
   locate(group: GroupId): readonly NodeId[];
   /** The access policy, as applied on this node. Each change produces a new object. */
@@ -132,7 +137,7 @@ export interface NodeService {
    */
   openRange(group: GroupId, range: CursorRange): RangeCursor | null;
   /**
-   * Calls `listener` after each change of leader, term, readiness or configuration in a group, and when this node begins or
+   * Calls `listener` after each change of leader, term, readiness, configuration or seal in a group, and when this node begins or
    * ceases to host it. Changes of the access policy, cluster records and feature level count for group 0; returns how to stop that.
    */
   onChange(listener: (group: GroupId) => void): () => void;

@@ -1,7 +1,8 @@
 /** `/v1/spaces`: the spaces, their hosts and their usage (docs/operating/spaces.md). */
 import { routeHandlers } from "../request/handlers.ts";
 import { catchUp, afterChange } from "../../../service/call.ts";
-import { createSpace, changeSpace, removeSpace, noSuchSpace } from "../../../service/spaces/space_changes.ts";
+import { createSpace, changeSpace, noSuchSpace } from "../../../service/spaces/space_changes.ts";
+import { removeSpace } from "../../../service/spaces/space_removal.ts";
 import { apiRoutes } from "../../../api/routes.ts";
 import { unfinishedMoveError } from "../../../api/unfinished_move.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
@@ -16,7 +17,9 @@ export const spaceHandlers = routeHandlers({
     const isStale = query.consistency === "stale";
     if (!isStale) await catchUp(exchange);
     const byName = exchange.context.node.spaces.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-    return { spaces: await describeSpaces(exchange, [initialSpace, ...byName], isStale) };
+    const reserved = exchange.context.node.spaces.reservations.map(({ name, nodes }) => ({ name, unconfirmed: nodes }));
+    const spaces = await describeSpaces(exchange, [initialSpace, ...byName], isStale);
+    return { spaces, ...(reserved.length > 0 && { reserved }) };
   },
   async "POST /v1/spaces"(exchange, { body }) {
     await createSpace(exchange, body.name, { voters: body.voters, quotaBytes: body.quota_bytes });
@@ -38,8 +41,8 @@ export const spaceHandlers = routeHandlers({
     // The leader of the space has confirmed the move, but the replica that describes it may be behind.
     return { ...space, voters: space.wanted_voters ?? exchange.context.node.status(groupZero).members.voters };
   },
-  async "DELETE /v1/spaces/{space}"(exchange, { name }) {
-    const unconfirmed = await removeSpace(exchange, name);
+  async "DELETE /v1/spaces/{space}"(exchange, { name, query }) {
+    const unconfirmed = await removeSpace(exchange, { name, force: query.force ?? false });
     return { removed: name, ...(unconfirmed.length > 0 && { unconfirmed }) };
   },
 });
@@ -92,6 +95,6 @@ async function describeSpaces(
 async function describeSpace(exchange: Exchange, name: string): Promise<Json<"space">> {
   const space = name === defaultSpace ? initialSpace : exchange.context.node.spaces.named(name);
   const [json] = space === null ? [] : await describeSpaces(exchange, [space]);
-  if (json === undefined) throw noSuchSpace(name, "show");
+  if (json === undefined) throw noSuchSpace(exchange, name, "show");
   return json;
 }

@@ -30,6 +30,9 @@ export async function changeSpaces({ library: { admin }, reference }: Session): 
   const space = await admin.space(name);
   check(matches(change, space), "U1", () => `the space is ${show(space)} after the change ${show(change)}`);
   await admin.removeSpace(name);
+  await admin.createSpace({ name });
+  const { unconfirmed } = await admin.removeSpace(name, { force: true });
+  check(unconfirmed === undefined, "U1", () => `a removal without faults is unconfirmed by ${show(unconfirmed)}`);
   check(reference.spaces.idOf(name) === undefined, "U1", () => `the space ${name} exists after its removal`);
 }
 

@@ -58,7 +58,7 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   const level = /POST \/v1\/level never answered 504/;
   // These nodes were not recovered, their disks and memory have room, and their scrubs bypass the cache. Other tests cover that.
   const incidents =
-    /\.(?:recovered_from|refill|history_suffices|deletion_suffices|disk_full|reads_cache|open_percent|unconfirmed)$/;
+    /\.(?:recovered_from|refill|history_suffices|deletion_suffices|disk_full|reads_cache|open_percent|unconfirmed|reserved)$/;
   // No disk stalls here, and no voter is exchanged. test/server/health and members_test.ts cover that.
   const exchanges = /\.(?:stalled_disks|spares|moving_spaces|unmoved_spaces)$|POST \/v1\/members 200: \$\.removed$/;
   const exempt = [elsewhere, errorFacts, erasure, level, incidents, exchanges];
