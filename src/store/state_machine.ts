@@ -96,7 +96,7 @@ export interface KeyValueStore {
   readonly rules: Rules;
   /** The space directory as of {@link appliedIndex}. Empty in all groups except that of `default`. */
   readonly spaces: Spaces;
-  /** The cluster records as of {@link appliedIndex}. Empty in all groups except that of `default`. */
+  /** The cluster records as of {@link appliedIndex}. A group other than that of `default` has at most its seal. */
   readonly records: Records;
   /** The settings as of {@link appliedIndex}. */
   readonly settings: Settings;

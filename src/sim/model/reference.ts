@@ -69,6 +69,7 @@ export class Reference {
   /** The author that the current leader has named last. */
   private author = noAuthor;
   /** Whether the current leader has named an author, and therefore knows the feature level. */
+  isSealed = false;
   private hasNamedAuthor = false;
   private readonly written = new Set<ValueId>();
   private readonly rejected = new Set<ValueId>();
@@ -155,7 +156,7 @@ export class Reference {
     }
     if (kind === "commands") {
       for (const cursor = payloadCursor(payload); cursor.next();)
-        if (!this.store.policy.isOutdated(payloadStamp(payload)) || isLeaderCommand(cursor))
+        if ((!this.isSealed && !this.store.policy.isOutdated(payloadStamp(payload))) || isLeaderCommand(cursor))
           this.applyCommand(cursor, null);
     }
     this.positions.push(this.position);
@@ -186,6 +187,9 @@ export class Reference {
         return this.step((store) => store.changePolicy(decodeRules(cursor.body())));
       case "space":
         return this.spaces.change(decodeSpaceChange(cursor.body()), index);
+      case "seal":
+        this.isSealed = true;
+        return;
       case "author":
         this.author = decodeAuthor(cursor.body());
         this.hasNamedAuthor = true;
