@@ -42,13 +42,13 @@ export class CreationSearch {
     selection: CreationSelection,
     { budget, cache }: SearchSlice,
   ): FoundCreations | "unfinished" | null {
-    if (!this.hasBegun && !keys.creationOrders.isWithinLimit(revision, selection)) return null;
     if (this.next !== null) return this.scan(keys, revision, selection, budget);
     // An order that was dropped between two steps might be dropped again, and the search would never end.
     const request = { revision, newestRevision: keys.revision, mayBuild: !this.hasBegun, budget, cache };
     this.hasBegun = true;
     const order = keys.creationOrders.at(selection, request);
     if (order === "unfinished") return order;
+    if (order === "tooLong") return null;
     if (order === null) return this.scan(keys, revision, selection, budget);
     return {
       count: order.count({ createdMin: 0, createdMax: revision }),
