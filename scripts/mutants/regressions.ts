@@ -257,6 +257,11 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "test/server/spares_test.ts", title: "a spare whose disk hangs in an idle cluster" },
   ),
   regression(
+    "a request takes a connection from the pool of Bun's fetch",
+    { file: "src/runtime/fetch_once.ts", find: "keepalive: false, ", replace: "" },
+    { file: "test/runtime/client/http_client_test.ts", title: "the application's fetch has left open" },
+  ),
+  regression(
     "the revision of a remote space goes back",
     { file: "src/service/routing/group_views.ts", find: "this.remote.get(group)?.revision ?? 0", replace: "0" },
     { file: "test/service/spaces_test.ts", title: "does not lower the revision of a remote space" },
