@@ -93,6 +93,19 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
       "forgetting: evidence of a peer is ignored",
       "forgetting: evidence of a peer covers only the entries that it has",
       "forgetting: no floor for a space that an old copy lacks",
+      "forgetting: unknown floor follows a deposed leader",
+    ],
+  },
+  P19: {
+    tests: ["test/raft/rules_floor_test.ts"],
+    mutants: [
+      "accepted loss: command ignores the logs of the members that respond",
+      "accepted loss: second run keeps the floor of the first",
+      "accepted loss: no epoch begins",
+      "accepted loss: running node ignores a newer log",
+      "accepted loss: node does not wait for the other logs",
+      "accepted loss: learner is not invited",
+      "accepted loss: floor ends before the election",
     ],
   },
   E1: {

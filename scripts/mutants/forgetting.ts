@@ -3,6 +3,8 @@ import { type Edit, type Mutant, mutant, wholeMutant } from "./mutant.ts";
 
 const floors = "src/raft/commit_floor.ts";
 const forgetting = "src/storage/forgetting.ts";
+const comparison = "src/raft/log_comparison.ts";
+const lossPlan = "src/recovery/loss_plan.ts";
 const notedLog = "src/storage/noted_log.ts";
 const repairPlan = "src/recovery/repair_plan.ts";
 const reports = "src/server/health/forgotten_writes.ts";
@@ -19,13 +21,21 @@ function oldCopy(name: string, ...edits: readonly Edit[]): Mutant {
   return { ...wholeMutant(`forgetting: ${name}`, ...edits), faults: ["old-copies"] };
 }
 
+function acceptedLoss(name: string, ...edits: readonly Edit[]): Mutant {
+  return { ...mutant(`accepted loss: ${name}`, ...edits), faults: ["accepted-losses"] };
+}
+
 export const forgettingMutants: readonly Mutant[] = [
   lostEnd("vote below the floor", {
     file: "src/raft/request_vote.ts",
-    find: " && (state.floor === null || isUpToDate(lastLog, state.floor))",
+    find: " && state.reachesFloor(lastLog)",
     replace: "",
   }),
-  lostEnd("campaign below the floor", { file: "src/raft/state.ts", find: " || this.floor !== null", replace: "" }),
+  lostEnd("campaign below the floor", {
+    file: "src/raft/state.ts",
+    find: " || !this.reachesFloor(this.log.last)",
+    replace: "",
+  }),
   lostEnd("no term is skipped", {
     file: "src/raft/raft.ts",
     find: "if (hardState.term < termMin) this.state.enterTerm(termMin);",
@@ -95,8 +105,8 @@ export const forgettingMutants: readonly Mutant[] = [
   }),
   lostEnd("partner gets no vote", {
     file: floors,
-    find: "return floor?.partner === from && ",
-    replace: "return false && ",
+    find: "floor?.partner !== from || ",
+    replace: "true || ",
   }),
   lostEnd("note of a term is not synced", {
     file: notedLog,
@@ -195,5 +205,48 @@ export const forgettingMutants: readonly Mutant[] = [
     file: repairPlan,
     find: "indexMin: leader.last.index",
     replace: "indexMin: 0",
+  }),
+  {
+    ...mutant("forgetting: unknown floor follows a deposed leader", {
+      file: floors,
+      find: "if (floor?.term !== Infinity || floor.partner === leader) return false;",
+      replace: "if (floor?.term !== -1) return false;",
+    }),
+    faults: ["deposed-leaders"],
+  },
+  acceptedLoss("command ignores the logs of the members that respond", {
+    file: lossPlan,
+    find: "floor: { ...floor, ...last, epoch }",
+    replace: "floor: { ...floor, ...own.last, epoch }",
+  }),
+  acceptedLoss("second run keeps the floor of the first", {
+    file: lossPlan,
+    find: "floor.epoch !== undefined && isUpToDate(last, floor)",
+    replace: "floor.epoch !== undefined",
+  }),
+  acceptedLoss("no epoch begins", {
+    file: lossPlan,
+    find: "nextEpoch({ wallTimeMs, above: lastTermOf(own) })",
+    replace: "lastTermOf(own) + 2",
+  }),
+  acceptedLoss("running node ignores a newer log", {
+    file: comparison,
+    find: "if (!isUpToDate(floor, lastLog)) state.setFloor({ ...floor, ...lastLog });",
+    replace: "",
+  }),
+  acceptedLoss("node does not wait for the other logs", {
+    file: "src/raft/state.ts",
+    find: " && (floor.epoch === undefined || comparison.isComplete)",
+    replace: "",
+  }),
+  acceptedLoss("learner is not invited", {
+    file: comparison,
+    find: "if (invites && state.leader === null) state.isInvited = true;",
+    replace: "",
+  }),
+  acceptedLoss("floor ends before the election", {
+    file: floors,
+    find: "epoch === undefined ? isUpToDate(last, state.floor) : last.term >= epoch",
+    replace: "isUpToDate(last, state.floor)",
   }),
 ];

@@ -81,7 +81,7 @@ export const membershipMutants: readonly Mutant[] = [
   }),
   mutant("removed node campaigns", {
     file: "src/raft/state.ts",
-    find: "if (this.isRemoved || this.hasWrongDirectory || this.floor !== null) return false;",
+    find: "if (this.isRemoved || this.hasWrongDirectory || !this.reachesFloor(this.log.last)) return false;",
     replace: "if (this.isRemoved) return true;",
   }),
   mutant("removed node is taken back", {

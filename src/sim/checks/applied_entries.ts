@@ -41,6 +41,11 @@ export class AppliedEntries {
     check(known.stateHash === stateHash, "C5", () => `the states after entry ${index} differ`);
   }
 
+  /** See {@link Safety.giveUpAfter}. */
+  giveUpAfter(index: Index): void {
+    this.applied.splice(index);
+  }
+
   /** S7: a state restored from an image equals the state that the entries produce. */
   onRestored(index: Index, stateHash: string): void {
     const known = this.applied[index - 1];

@@ -116,10 +116,12 @@ export class Configurations {
   }
 
   /** Rules M1 and M12: a node uses the newest configuration in its log, committed or not, or else its snapshot's. */
-  checkActiveMembership({ id, membership, log }: Readonly<RaftState>): void {
+  checkActiveMembership({ id, membership, log, floor }: Readonly<RaftState>): void {
     const entry = this.before(log.last);
     // A joining node knows no members until its log has a configuration, because the initial one is in no entry.
     if (entry.index === 0 && membership.voters.length === 0) return;
+    // The only voter has lost its whole log, and knows the voters from its note (rule P19).
+    if (entry.index === 0 && floor?.epoch !== undefined && floor.partner === id) return;
     check(membersText(membership) === membersText(entry.membership), "M1", () => {
       return `n${id} uses other members than ${entryName(entry)}, the last configuration before ${entryName(log.last)} in its log`;
     });

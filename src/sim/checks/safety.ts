@@ -70,6 +70,12 @@ export class Safety {
     }
   }
 
+  /** An operator has given up the commits after `index`, none of which is a configuration (rule P19). */
+  giveUpAfter(index: Index): void {
+    this.committed.splice(index);
+    this.applied.giveUpAfter(index);
+  }
+
   /** How many terms had a leader. */
   get elections(): number {
     return this.leaderships.size;

@@ -2,7 +2,7 @@
  * The records of each group of a run, including removed groups: its safety checker, client history and reference store.
  */
 import { assert } from "../../lib/assert.ts";
-import type { GroupId, Membership } from "../../raft/mod.ts";
+import type { GroupId, Index, Membership } from "../../raft/mod.ts";
 import type { Reference } from "../model/reference.ts";
 import type { ClientHistory } from "./history.ts";
 import type { RecordedTimes } from "./recorded_times.ts";
@@ -31,6 +31,16 @@ export class WatchedGroups {
 
   clear(): void {
     this.groups.clear();
+  }
+
+  /** All nodes must be down, and must replay the whole log. That rebuilds the reference, while the history begins again. */
+  giveUpAfter(group: GroupId, index: Index): void {
+    const { safety, history, level } = this.of(group);
+    safety.giveUpAfter(index);
+    const watched = { ...this.make(group, safety.configurations.current.membership), safety, level };
+    // A value identifies its write.
+    for (let used = history.newValueId(); used > 0; used--) watched.history.newValueId();
+    this.groups.set(group, watched);
   }
 
   of(group: GroupId): WatchedGroup {

@@ -3,6 +3,8 @@
  * and latencies of its seed and without other faults. The usual invariants apply.
  */
 import { defaultLimits } from "../../store/groups/mod.ts";
+import { acceptLosses, forAcceptedLosses } from "../forgetting/accepted_losses.ts";
+import { forDeposedLeader, repairBesideDeposedLeader } from "../forgetting/deposed_leader.ts";
 import { forForgetting, forRepairs, loseEnd, playRepair } from "../forgetting/episodes.ts";
 import { runScript } from "../forgetting/script.ts";
 import type { EpisodeName, Plan } from "../run/plan.ts";
@@ -30,6 +32,11 @@ const episodes: Readonly<Record<EpisodeName, Episode>> = {
   "lost-values": { changes: forCorruption, play: loseValues },
   "lost-ends": { changes: forForgetting, play: ({ cluster }) => runScript(cluster, loseEnd(cluster)) },
   repairs: { changes: forRepairs, play: ({ cluster }) => runScript(cluster, playRepair(cluster)) },
+  "deposed-leaders": {
+    changes: forDeposedLeader,
+    play: ({ cluster }) => runScript(cluster, repairBesideDeposedLeader(cluster)),
+  },
+  "accepted-losses": { changes: forAcceptedLosses, play: ({ cluster }) => runScript(cluster, acceptLosses(cluster)) },
 };
 
 /** Only the script compacts a log. Every value is on disk and not in the cache, and a segment holds a few of them. */

@@ -78,11 +78,11 @@ export class Director {
     return leader?.node?.view(group).ready === true ? leader : null;
   }
 
-  *raiseLevel(): Script {
+  *raiseLevel(level = floorLevel): Script {
     const { cluster } = this;
     yield* this.achieve("raise the feature level", 0, {
-      request: () => cluster.raiseLevel(floorLevel),
-      isDone: () => cluster.hosts.every(({ node }) => (node?.view(0).level ?? 0) >= floorLevel),
+      request: () => cluster.raiseLevel(level),
+      isDone: () => cluster.hosts.every(({ node }) => (node?.view(0).level ?? 0) >= level),
     });
   }
 
@@ -91,6 +91,15 @@ export class Director {
     let isApplied = false;
     yield* this.achieve(`write in group ${group}`, group, {
       request: (leader) => this.clientOf(group).put(leader, () => (isApplied = true)),
+      isDone: () => isApplied,
+    });
+  }
+
+  /** Ends once a client has a new lease. */
+  *grantLease(group: GroupId): Script {
+    let isApplied = false;
+    yield* this.achieve(`grant a lease in group ${group}`, group, {
+      request: (leader) => this.clientOf(group).grantLease(leader, () => (isApplied = true)),
       isDone: () => isApplied,
     });
   }

@@ -115,7 +115,7 @@ function rebuild(
 }
 
 /** The node has no free vote up to `term`. */
-function keptLog(former: Readonly<DurableGroup> | undefined, term: number, id: NodeId): DurableGroup {
+export function keptLog(former: Readonly<DurableGroup> | undefined, term: number, id: NodeId): DurableGroup {
   assert(former !== undefined, "a repair keeps a log that the disk does not have");
   const before = former.state.hardState;
   const hardState: HardState = { term, vote: (term === before.term ? before.vote : null) ?? id };

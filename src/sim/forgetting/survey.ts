@@ -14,11 +14,11 @@ export interface Survey extends Pick<SpaceFacts, "others" | "responding" | "lead
 
 /** Node `id` must be down. Null while the repair would wait for a leader or for a voter. */
 export function surveySpace(cluster: Cluster, group: GroupId, id: NodeId): Survey | null {
-  const nodes = cluster.hosts.flatMap(({ node }) => node ?? []);
+  const nodes = cluster.hosts.flatMap(({ node, isAsleep }) => (isAsleep ? [] : (node ?? [])));
   const hosts = nodes
     .filter((node) => node.hosts(group))
     .sort((a, b) => b.view(group).term - a.view(group).term || b.view(group).appliedIndex - a.view(group).appliedIndex);
-  const leader = cluster.leaderOf(group)?.node ?? null;
+  const leader = nodes.find((node) => node === cluster.leaderOf(group)?.node) ?? null;
   const known = (leader ?? hosts[0])?.inspect(group).membership ?? listedVoters(nodes, group);
   if (known === null) return null;
   const responding = nodes.map((node) => node.id);
@@ -44,7 +44,8 @@ function listedVoters(nodes: readonly Node[], group: GroupId): Membership | null
   return voters.length === 0 ? null : newMembership({ voters });
 }
 
-function replicaOf(node: Node, group: GroupId): OtherReplica {
+/** The status of a node that hosts the group. */
+export function replicaOf(node: Node, group: GroupId): OtherReplica {
   const { id, term, log, membership, floor } = node.inspect(group);
   return {
     id,

@@ -59,6 +59,8 @@ const faultModes = {
   "lost-values": "episode", // an entry needs a corrupt value while no peer responds, and then a segment is lost
   "lost-ends": "episode", // a node in the only quorum of a write loses the end of its log
   repairs: "episode", // such a node gets an old copy of its disk or loses its log, and is repaired
+  "deposed-leaders": "episode", // a repaired old copy first hears a leader that it has helped to depose
+  "accepted-losses": "episode", // several nodes lose the ends of their logs, and an operator accepts that
   silence: "whole", // connections stop delivering, and do not close
   disconnects: "whole", // connections break under requests, many of which go through followers and nodes outside their space
   ports: "whole", // some nodes and clients cannot reach a node's client ports

@@ -131,6 +131,8 @@ const frequencies: Partial<Record<FaultName, Frequency>> = {
   epochs: { share: 0.3 },
   "lost-ends": { period: 3 },
   repairs: { period: 4 },
+  "accepted-losses": { period: 5 },
+  "deposed-leaders": { period: 17 },
   comebacks: { period: 5 },
   "entry-rot": { period: 7 },
   "space-rot": { period: 9 },

@@ -30,6 +30,12 @@ export class DirectedClient {
     this.requester.write([command], { host, onEnd: () => undefined }, onApplied);
   }
 
+  /** The lease outlasts the run. */
+  grantLease(host: Host, onApplied: () => void): void {
+    const request = { kind: "grant", id: 0, ttlMs: 86_400_000 } as const;
+    this.requester.write([{ kind: "lease", request }], { host, onEnd: () => undefined }, onApplied);
+  }
+
   /** A transaction without operations, for which every node must load the value of the key. */
   compareValue(host: Host): void {
     const { value = 0, length = 0 } = this.watched.reference.store.keys.get(this.key) ?? {};

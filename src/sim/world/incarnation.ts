@@ -158,12 +158,17 @@ export class Incarnation {
     );
   }
 
-  /** I16: only a node whose disk has forgotten something has a floor, and that node only follows. */
+  /** I16: only a node whose disk has forgotten something has a floor, and that node only follows, unless its loss is accepted. */
   private checkFloor(group: GroupId): void {
     const { id, floor, role } = this.node.inspect(group);
     if (floor === null) return;
     check(this.machine.disk.hasForgotten, "I16", () => `n${id} has a floor in group ${group}, but its disk is intact`);
-    check(role.kind === "follower", "I16", () => `n${id} is a ${role.kind} of group ${group} below its floor`);
+    const mayCampaign = floor.epoch !== undefined && role.kind !== "leader";
+    check(
+      role.kind === "follower" || mayCampaign,
+      "I16",
+      () => `n${id} is a ${role.kind} of group ${group} below its floor`,
+    );
   }
 
   /** Checks each group against the run's records: see {@link GroupChecker.observe}. */
