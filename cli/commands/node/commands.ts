@@ -199,7 +199,7 @@ const repair = command({
     data,
     config: nodeConfig,
     acceptLoss: flag(
-      "copy nothing, and let a node that waits for voters that are gone vote again; lists the writes that may be lost, and needs a confirmation or --yes",
+      "copy nothing, and let a node that has lost writes vote again; gives up only the writes that no reachable member has, lists them, and needs a confirmation or --yes",
     ),
     yes: yesFlag,
   },
