@@ -104,7 +104,7 @@ export class Node implements NodeService {
         for (const { id } of groups) this.announceSeal(id);
         this.integrity.afterTurn(groups);
         if (!this.hasSpaces) return;
-        for (const hosted of groups) quiescent.wakeIfLeaderLost(hosted);
+        for (const hosted of groups) quiescent.wakeIfMistaken(hosted);
         if (setbacks.poll()) for (const hosted of this.groups.all) this.turns.wake(hosted);
         this.balancer.afterTurn(groups);
         this.holders.afterTurn(groups);

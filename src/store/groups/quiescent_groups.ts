@@ -31,7 +31,7 @@ export class QuiescentGroups {
    * can quiesce a follower after its leader was lost. A leader gives up on a member that does not respond, although the node
    * of that member may run, and be reachable or ready a moment later. A learner would never ask for that leader.
    */
-  wakeIfLeaderLost(hosted: HostedGroup): void {
+  wakeIfMistaken(hosted: HostedGroup): void {
     const { clock, wake, isLost } = this.ports;
     const { raft } = hosted.group;
     const { quiescent, leader, role } = raft.view;
