@@ -148,10 +148,10 @@ function lostEndError(
 /** For a node that is the only voter of a space, and has lost writes. */
 export function lostEndHint(directory: string): Hint {
   return [
-    `put the current ${databaseFile} and ${databaseFile}-wal back. If they are lost, and members that joined later have a ` +
-      `quorum, ${repairAdvice}. To save what can be read, run proa backup save rescued.snapshot --data ` +
-      `${quoteWord(directory)}. To give up the newer writes, as for a copy of a running node or after you have copied an ` +
-      "old data directory over this one, run ",
+    `unless the node has started since the loss, put the current ${databaseFile} and ${databaseFile}-wal back. If they are ` +
+      `lost, and members that joined later have a quorum, ${repairAdvice}. To save what can be read, run proa backup save ` +
+      `rescued.snapshot --data ${quoteWord(directory)}. To give up the newer writes, as for a copy of a running node or ` +
+      "after you have copied an old data directory over this one, run ",
     proa`node repair --accept-loss --data ${directory}`,
   ];
 }

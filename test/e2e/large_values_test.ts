@@ -183,9 +183,8 @@ test("log verify, a start and a rescue agree about a lost or truncated log witho
 
     await reset("truncate -s $(grep -abo marker raft.db-wal | head -n 1 | cut -d: -f1) raft.db-wal");
     const loss = /ends at entry \d+, but entry \d+ was committed/;
-    expect(await cluster.exits(0, "log verify n1")).toMatch(loss);
-    await cluster.restart(1);
-    expect(cluster.log(1)).toMatch(loss);
+    expect(await cluster.exits(7, "log verify n1")).toMatch(loss);
+    expect((await rejection(cluster.embed(1))).message).toMatch(loss);
   }));
 
 test("a member that has lost raft.db-wal keeps its snapshot for a rescue until it has caught up", () =>

@@ -36,7 +36,7 @@ check_output() {
 # Restarts the node with the settings of its last start, and compares the outcome with `log verify`.
 # The exceptions are those of "Checks of the data directory" in docs/internals/storage.md.
 verified_start() {
-  local tolerated='the key |its payload at|raft.db-wal is lost|the newest writes are missing|out of service|/pki/.*(is|:) (corrupt|missing)|^"and [0-9]+ more'
+  local tolerated='the key |its payload at|raft.db-wal is lost|the newest writes are missing|this node is the only voter|out of service|/pki/.*(is|:) (corrupt|missing)|^"and [0-9]+ more'
   local of_location='file system is read-only|audit log .*its directory is missing'
   proa log verify "${data[$host]}" --json
   local verdict=$output verified=$status
