@@ -263,7 +263,7 @@ export function writeUnavailableRevision(
 export function readUnavailableRevision(body: ByteReader, revision: number, action: string): UnavailableRevision {
   const [requested, compactedRevision] = [body.u53(), body.u53()];
   if (body.remaining === 0) return { revision, requested, compactedRevision };
-  const reason = "the cluster was restored or recovered from an earlier state";
+  const reason = "that revision was lost in a restore or a repair, or belongs to a removed space";
   throw new ProaError("COMPACTED", `Cannot ${action} revision ${requested}: ${reason}`, {
     reason: "other_history",
     hint: `read the current keys; the history continues at revision ${compactedRevision}`,

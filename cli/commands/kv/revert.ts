@@ -297,6 +297,7 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
   const reads = [from, until].map((revision) => client.range(selection, { revision, limit: 1, keysOnly: true }));
   const pages = await Promise.all(reads).catch((error: unknown) => {
     if (!(error instanceof ProaError) || error.code !== "COMPACTED" || error.revision === undefined) throw error;
+    if (error.reason === "other_history") throw error;
     if (older !== undefined) {
       const retained = ["; to see the changes that can be undone: ", readAt(["--rev", error.revision])];
       throw subcommand === "revert" ? error.with({ hint: [...compactedHint, ...retained] }) : error;
