@@ -17,6 +17,7 @@ import {
   requestIdText,
   scanCostMax,
   type Txn,
+  txnOrderedKeysMax,
 } from "../wire/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { comparisonCost, isDecidedByFirstKey } from "./txn.ts";
@@ -115,6 +116,7 @@ function branchOf(branch: Uint8Array): { readonly puts: number; readonly reads: 
     const query = decodeQuery(operation.body());
     if (query.kind === "range" && !isSingleKey(query))
       scans.push({ range: query, keysMax: Math.min(query.limit ?? Infinity, pageKeysMax), costPerKey: 1 });
+    else if (query.kind === "created") scans.push({ range: query, keysMax: txnOrderedKeysMax, costPerKey: 1 });
   }
   return { puts, reads, scans };
 }

@@ -45,6 +45,8 @@ export const featureLevels = {
   seals: 10,
   /** Terms that begin an epoch, and so make the store skip revisions and lease ids. */
   epochs: 10,
+  /** Transactions that read the oldest or newest keys of a range. */
+  queues: 10,
 } as const;
 
 /** The level of this build. */

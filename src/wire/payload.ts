@@ -13,10 +13,12 @@ import {
   type ValidationFailure,
   validateBoundLength,
   validateKeyLength,
+  validateLevel,
   validationFailure,
   validateValueLength,
 } from "./limits.ts";
 import { validateTtl } from "./lease_codec.ts";
+import { featureLevels } from "./level.ts";
 import { readOnce } from "./once_codec.ts";
 import { decodeQuery, validateQuery } from "./query_codec.ts";
 import { decodeTxn, validateTxn } from "./txn_codec.ts";
@@ -119,8 +121,11 @@ export function validateOperation(cursor: CommandCursor, limits: CommandLimits):
         validateBoundLength("delete", "start", cursor.keyLength) ??
         validateBoundLength("delete", "end", cursor.restLength)
       );
-    default:
-      return validateQuery(decodeQuery(cursor.body()));
+    default: {
+      const query = decodeQuery(cursor.body());
+      const level = query.kind === "created" ? featureLevels.queues : 0;
+      return validateQuery(query) ?? validateLevel("run the transaction", level, limits);
+    }
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * The two queries that read a range in the order in which its keys were created, as the queue of a lock does. They never
- * enter the log, so they need no feature level.
+ * The two queries that read a range in the order in which its keys were created, as the queue of a lock does. They need
+ * a feature level only to enter the log, as `created` can within a transaction.
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";

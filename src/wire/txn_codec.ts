@@ -6,6 +6,7 @@
  *                      of a range: the target with flagRange, and after the key u16 endLength, end.
  *                      Requires the feature level `ranges` ({@link featureLevels})
  *     operation        a put or delete without a condition (command_codec), or a "query": a get or range (query_codec)
+ *                      or, from the feature level `queues` on, a query by creation (queue_codec)
  *     body of result   u8 branch (1: then), u8 count, for each operation: u8 kind, then
  *                      put: u53 modRevision   delete: u32 deleted   query: response (response_codec)   omitted: nothing
  *
@@ -60,13 +61,16 @@ export interface Txn {
 /** The default limit on comparisons, and on operations in each branch. */
 export const txnOperationsMax = 128;
 
+/** A transaction omits the response to a query by creation if the range has more keys. Every node must agree on it. */
+export const txnOrderedKeysMax = 100_000;
+
 /** What one operation of a transaction did. */
 export type TxnOperationResult =
   | { readonly kind: "put"; readonly modRevision: number }
   | { readonly kind: "delete"; readonly deleted: number }
   /** The query's response as a view, to be decoded by that query's reader. */
   | { readonly kind: "query"; readonly answer: Uint8Array }
-  /** Omitted because the responses together would exceed the size limit. */
+  /** Omitted because the responses together would exceed the size limit, or a range exceeds {@link txnOrderedKeysMax}. */
   | { readonly kind: "omitted" };
 
 export interface TxnResult {
@@ -130,7 +134,7 @@ function readCount(reader: ByteReader): number {
   return count === longCount ? reader.u16() : count;
 }
 
-/** Appends an encoded get or range query to a branch. */
+/** Appends an encoded get, range or query by creation to a branch. */
 export function writeTxnQuery(writer: ByteWriter, query: Uint8Array): void {
   writeBodyCommand(writer, "query", query);
 }
@@ -192,8 +196,8 @@ function checkOperation(operation: CommandCursor): void {
   const { kind } = operation;
   if (kind === "query") {
     const query = decodeQuery(operation.body());
-    const isAllowed = (query.kind === "get" || query.kind === "range") && query.revision === null;
-    if (!isAllowed) throw new CorruptError("a query that is not allowed in a transaction");
+    const readsKeys = query.kind === "get" || query.kind === "range" || query.kind === "created";
+    if (!readsKeys || query.revision !== null) throw new CorruptError("a query that is not allowed in a transaction");
   } else if (kind !== "put" && kind !== "delete" && kind !== "deleteRange") {
     throw new CorruptError(`a "${kind}" inside a transaction`);
   }

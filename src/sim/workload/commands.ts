@@ -146,7 +146,8 @@ function decodeBranch(bytes: Uint8Array): readonly Operation[] {
 function queryOf(bytes: Uint8Array): Query {
   const query = wire.decodeQuery(bytes);
   if (query.kind === "get") return { kind: "get", key: wire.keyText(query.key) };
-  assert(query.kind === "range", "clients put no other query into a transaction");
+  // Only the etcd API sends a query by creation, and its calls check the response.
+  assert(query.kind === "range" || query.kind === "created", "clients put no other query into a transaction");
   return { kind: "range", start: wire.keyText(query.start), end: endText(query.end) };
 }
 
