@@ -1,4 +1,4 @@
-/** The reads and polls of a call that may wait for hours, and that end when its client disconnects. */
+/** The reads and polls of a call that may wait for hours, and that end when its client disconnects or its node is unavailable. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { WatchPoll } from "../../service/request.ts";
@@ -11,24 +11,45 @@ import {
   type Turn,
   type TurnQuery,
 } from "../../wire/mod.ts";
+import { showsUnavailability } from "./availability.ts";
 import type { EtcdContext } from "./context.ts";
+import { NodeUnavailableError } from "./queue_keys.ts";
 import type { RpcCall } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 
 export type QueueCall = Pick<RpcCall, "context" | "client">;
 
-/** The timeout of one poll. Milliseconds. */
-const waitMs = 60_000;
+/** The timeout of one poll. Only its response shows that another host of the space is cut off. Milliseconds. */
+const waitMs = { local: 60_000, remote: 5000 };
 
 /** Tracks whether the client of a call is still connected. Must be created before the first await. */
 export class ClientLiveness {
+  /** Also set if the node has ended the call. */
   isDisconnected = false;
+  /** Why the node has ended the call; null if it has not. */
+  failure: NodeUnavailableError | null = null;
   private wake: () => void = () => undefined;
 
   readonly disconnect = (): void => {
     this.isDisconnected = true;
     this.wake();
   };
+
+  /** Ends the wait, so that the client can try another node. Without a cause, the node is stopping. */
+  fail(cause?: ProaError): void {
+    if (!this.isDisconnected) this.failure = new NodeUnavailableError(cause);
+    this.disconnect();
+  }
+
+  /** Until the result is disposed of, fails the call and then calls `onFailure` if the node is unavailable. */
+  requireAvailability({ store }: EtcdContext, onFailure?: () => void): Disposable {
+    const stop = store.availability.listen((failure) => {
+      if (failure === null) return;
+      this.fail(failure);
+      onFailure?.();
+    });
+    return { [Symbol.dispose]: stop };
+  }
 
   /**
    * Runs `read` within the memory budget. Each read has a reservation of its own, because the call may wait for hours
@@ -69,17 +90,22 @@ export class ClientLiveness {
 
   /** Waits for the turn of a key. Returns `waiting` if the client disconnects or the poll times out. */
   async turn(context: EtcdContext, query: TurnQuery): Promise<Turn | null> {
-    const { router, group } = context.service;
-    const body = await this.poll(context, { query, onIdle: () => !router.outages.has(group) });
+    const body = await this.poll(context, { query, onIdle: () => true });
     return body === null ? "waiting" : readTurnResponse(new ByteReader(body)).turn;
   }
 
-  private poll({ poll, user }: EtcdContext, request: Pick<WatchPoll, "query" | "onIdle">): Promise<Uint8Array | null> {
+  private poll(
+    { poll, user, service }: EtcdContext,
+    request: Pick<WatchPoll, "query" | "onIdle">,
+  ): Promise<Uint8Array | null> {
     if (this.isDisconnected) return Promise.resolve(null);
+    const timeoutMs = service.node.hosts(service.group) ? waitMs.local : waitMs.remote;
     return new Promise((resolve, reject) => {
-      const cancel = poll({ ...request, timeoutMs: waitMs, caller: user }, (outcome) => {
-        if (outcome.kind === "failed") reject(outcome.error);
-        else resolve(new Uint8Array(outcome.body));
+      const cancel = poll({ ...request, timeoutMs, caller: user }, (outcome) => {
+        if (outcome.kind !== "failed") return resolve(new Uint8Array(outcome.body));
+        if (!showsUnavailability(outcome.error)) return reject(outcome.error);
+        this.fail(outcome.error);
+        resolve(null);
       });
       this.wake = () => {
         cancel();

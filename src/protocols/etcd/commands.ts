@@ -4,6 +4,7 @@ import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
+  type Comparison,
   type GetResponse,
   leaseError,
   readGetResponse,
@@ -46,6 +47,20 @@ export async function compactedRevision(store: StoreAccess, consistency: Consist
 /** Every response to a history query includes the compacted revision. */
 export function writeCompactionQuery(writer: ByteWriter): void {
   writeHistory(writer, { key: anyKey, below: null, limit: 1 });
+}
+
+/** Runs `then` at most once. Returns the revision of the write; null if a comparison has failed. */
+export async function runIf(
+  store: StoreAccess,
+  compare: readonly Comparison[],
+  then: Uint8Array,
+): Promise<number | null> {
+  return revisionIfSucceeded(await store.once((writer) => writeTxn(writer, { compare, then, else: noBytes }))());
+}
+
+/** The revision of a transaction; null if a comparison has failed. Throws the error of a failed command. */
+export function revisionIfSucceeded(result: CommandResult): number | null {
+  return readTxnResult(done(result).body ?? noBytes).succeeded ? result.revision : null;
 }
 
 export interface BranchOutcome {

@@ -3,8 +3,9 @@
  * would otherwise take the lock for a client that no longer waits.
  *
  * That deletion can be delayed until the client has called again with the same lease, and holds the lock. A call that finds
- * its key therefore writes it again, and a deletion applies only to the version that its own call has written. Such a
- * call may also share its key with an earlier call that still waits, so it leaves only if its client cancels it.
+ * its key therefore writes it again, and a deletion applies only to the version that its own call has written. The key may also
+ * be that of a holder, so such a call deletes its version only if the key had to wait after the write. An earlier call with the
+ * same lease may still get its turn. It then writes the key once more, so that no lock is granted on the version of another call.
  *
  * A retry can also overtake the cancelled call, which would then write last and delete the retry's key. A call that another
  * write has overtaken therefore checks its client again, and no call writes an existing key while its client may be gone.
@@ -16,32 +17,35 @@ import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { compareBytes, successor } from "../../lib/key_order.ts";
 import { mark } from "../../lib/simulation.ts";
+import { detach } from "../../net/http/failure_boundary.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
-import { ownCaller } from "../../service/access/access.ts";
+import { groupZero } from "../../service/group.ts";
 import type { KeyPermission } from "../../service/keys/authorize_keys.ts";
 import {
-  type Comparison,
+  type CommandResult,
+  featureLevels,
+  readGetResponse,
   readTurnResponse,
-  readTxnResult,
   type Turn,
   type TurnQuery,
-  writeDelete,
+  writeGet,
   writePut,
   writeTurnQuery,
   writeTxn,
 } from "../../wire/mod.ts";
 import { ClientLiveness } from "./client_liveness.ts";
-import { done, readKey } from "./commands.ts";
+import { done, readKey, revisionIfSucceeded, runIf } from "./commands.ts";
 import type { EtcdContext } from "./context.ts";
+import { Departure, type WrittenKey } from "./departure.ts";
 import { EtcdError } from "./errors.ts";
 import { ensurePermitted } from "./key_permissions.ts";
 import { leaseOf, noBytes } from "./key_values.ts";
 import { grant } from "./lease_service.ts";
 import { holdWaiter } from "./open_calls.ts";
 import type { Id } from "./proto/schema.ts";
-import { keyIn, NodeStoppingError, positionOf, predecessorOf, queueOf } from "./queue_keys.ts";
+import { keyIn, NodeUnavailableError, positionOf, queueOf, turnQueryOf } from "./queue_keys.ts";
 import type { RpcCall } from "./rpc.ts";
-import type { StoreAccess } from "./store_access.ts";
+import type { Append, StoreAccess } from "./store_access.ts";
 
 /** The lease TTL for a contender that supplies no lease, as in etcd. Seconds. */
 const ttl = 60;
@@ -64,13 +68,15 @@ export interface Waiter {
   readonly modRevision: number;
 }
 
-interface Joined extends Waiter {
-  /** Whether this call created the key. */
-  readonly isNew: boolean;
-  /** The value that this call has written. */
-  readonly value: Uint8Array;
+interface Joined extends Waiter, WrittenKey {
   /** Whether the key had another value. */
   readonly hasReplacedValue: boolean;
+}
+
+/** The state of one call. */
+interface Attempt {
+  readonly liveness: ClientLiveness;
+  readonly departure: Departure;
 }
 
 /** The waiting calls of one etcd port. */
@@ -80,16 +86,19 @@ export class Contenders {
 
   /** Joins the queue, and resolves once all older keys are deleted. A lease has one position in each queue. */
   async acquire(call: RpcCall, contender: Contender): Promise<Waiter> {
-    this.rejectIfDraining();
-    using _memory = holdWaiter(call, contender.name.length + (contender.value?.length ?? 0));
+    if (this.isDraining) throw new NodeUnavailableError();
+    const memory = holdWaiter(call, contender.name.length + (contender.value?.length ?? 0));
     const liveness = new ClientLiveness();
+    const departure = new Departure(call.context);
     call.onGone(liveness.disconnect);
-    const isCancelled = (): boolean => liveness.isDisconnected && !this.isDraining;
-    const acquiring = contend(call, contender, { liveness, isCancelled });
+    const acquiring = contend(call, contender, { liveness, departure });
     this.calls.set(liveness, acquiring);
-    const waiter = await acquiring.finally(() => this.calls.delete(liveness));
+    const waiter = await acquiring.finally(() => {
+      this.calls.delete(liveness);
+      detach(departure.ended.finally(() => memory[Symbol.dispose]()));
+    });
     if (waiter !== null) return waiter;
-    this.rejectIfDraining();
+    if (liveness.failure !== null) throw liveness.failure;
     mark("etcd: lease of a waiter ended");
     throw new EtcdError(grpcCodes.unknown, "mutex: session is expired");
   }
@@ -97,43 +106,75 @@ export class Contenders {
   /** Fails all calls while this node can still delete their keys. Resolves once they have ended. */
   drain(): Promise<unknown> {
     this.isDraining = true;
-    for (const liveness of this.calls.keys()) liveness.disconnect();
+    for (const liveness of this.calls.keys()) liveness.fail();
     return Promise.allSettled(this.calls.values());
-  }
-
-  private rejectIfDraining(): void {
-    if (this.isDraining) throw new NodeStoppingError();
   }
 }
 
-/** Null if the client has disconnected, or its key was deleted. */
-async function contend(
-  call: RpcCall,
-  contender: Contender,
-  { liveness, isCancelled }: { readonly liveness: ClientLiveness; readonly isCancelled: () => boolean },
-): Promise<Waiter | null> {
-  const { context } = call;
-  const queue = queueOf(contender.name);
-  const join = async (): Promise<Joined | null> =>
-    liveness.isDisconnected ? null : enqueue(call, contender, liveness);
-  const waiter = await context.store.queues.run("write", queue, join);
+/** Null if the client has disconnected, the node has ended the call, or the key was deleted. */
+async function contend(call: RpcCall, contender: Contender, attempt: Attempt): Promise<Waiter | null> {
+  const { liveness } = attempt;
+  const join = async (): Promise<Joined | null> => (liveness.isDisconnected ? null : enqueue(call, contender, attempt));
+  const waiter = await call.context.store.queues.run("write", queueOf(contender.name), join);
   if (waiter === null) return null;
-  const { key, revision: token } = waiter;
-  const query = { kind: "turn", ...queue, key, token, lease: null, holders: 1 } as const;
-  // The holder may call again, and then needs no poll, for which the node may have no room.
-  let turn = waiter.isNew ? "waiting" : await readTurn(context.store, query);
-  try {
+  const turn = await waitOrLeave(call, waiter, attempt);
+  if (turn === "lost" && waiter.hasReplacedValue) return contend(call, contender, attempt);
+  return turn === "held" ? waiter : null;
+}
+
+/** Returns `waiting` if the call has ended before its turn. */
+async function waitOrLeave(call: RpcCall, waiter: Joined, { liveness, departure }: Attempt): Promise<Turn> {
+  const { context } = call;
+  const query = turnQueryOf(waiter);
+  // The client must not wait for the timeouts of the requests that are in flight.
+  const unavailable = Promise.withResolvers<"waiting">();
+  const node = { isUnavailable: false };
+  using _availability = liveness.requireAvailability(context, () => {
+    node.isUnavailable = true;
+    unavailable.resolve("waiting");
+  });
+  const unlessUnavailable = <T>(step: Promise<T>): Promise<T | "waiting"> => Promise.race([unavailable.promise, step]);
+  // Compatibility (0.7.0): its nodes grant a lock on the version of another call.
+  const mayOwnVersion = context.service.node.view(groupZero).level >= featureLevels.queues;
+  let { isExclusive } = waiter;
+  const wait = async (): Promise<Turn> => {
+    // The holder may call again, and then needs no poll, for which the node may have no room.
+    let turn = isExclusive ? "waiting" : await readTurn(context.store, query);
+    isExclusive ||= turn === "waiting" && mayOwnVersion;
     while (turn === "waiting" && !liveness.isDisconnected) turn = await awaitTurn(call, query, liveness);
+    return turn === "held" && !liveness.isDisconnected ? secureKey(context, waiter) : turn;
+  };
+  let turn: Turn = "waiting";
+  try {
+    turn = await unlessUnavailable(wait());
   } finally {
-    const isAbandoned = turn === "waiting" || liveness.isDisconnected;
-    if (waiter.isNew ? isAbandoned : isCancelled()) await leave(context, waiter, query);
+    if (liveness.isDisconnected) turn = "waiting";
+    const isCancelled = liveness.isDisconnected && liveness.failure === null;
+    const own = { ...waiter, isExclusive };
+    if (node.isUnavailable) departure.postpone(() => Promise.resolve(own));
+    else if (turn === "waiting") await unlessUnavailable(departure.begin(own, { isCancelled }));
   }
-  if (turn === "lost" && waiter.hasReplacedValue) return contend(call, contender, { liveness, isCancelled });
-  return turn === "held" && !liveness.isDisconnected ? waiter : null;
+  return turn;
+}
+
+/** At the turn of a key: replaces the version of another call, which would delete the key if it failed. */
+async function secureKey({ store, service }: EtcdContext, waiter: Joined): Promise<Turn> {
+  const { key, revision, modRevision } = waiter;
+  // This node has found the turn in its own copy, if it has one. A call that writes after that finds the key held.
+  const consistency = service.node.hosts(service.group) ? "stale" : "linearizable";
+  const { state } = readGetResponse(
+    await store.since(modRevision).read((writer) => writeGet(writer, key), 1, consistency),
+  );
+  if (state?.createRevision !== revision) return "lost";
+  if (state.modRevision === modRevision) return "held";
+  const put = written(writePut, { key, value: state.value, lease: state.lease, ifRevision: null });
+  if ((await runIf(store, [{ key, target: "mod_revision", relation: "=", operand: state.modRevision }], put)) !== null)
+    return "held";
+  return (await readKey(store, key)).state?.createRevision === revision ? "held" : "lost";
 }
 
 /** Null if the client has disconnected, and this call has written nothing. */
-async function enqueue(call: RpcCall, contender: Contender, liveness: ClientLiveness): Promise<Joined | null> {
+async function enqueue(call: RpcCall, contender: Contender, { liveness, departure }: Attempt): Promise<Joined | null> {
   const { context } = call;
   const { name, value, lease: requested } = contender;
   const { store } = context;
@@ -141,13 +182,30 @@ async function enqueue(call: RpcCall, contender: Contender, liveness: ClientLive
   const lease = requested === 0 ? (await grant(context, { TTL: ttl, ID: 0 })).ID : requested;
   const key = keyIn(name, lease.toString(16));
   const put = { key, value: value ?? noBytes, lease: leaseOf(lease) };
+  /** If the outcome stays unknown, the call fails, and its departure finds out later what it has written. */
+  const write = async (
+    append: Append,
+    joinedBy: (result: CommandResult) => Joined | null,
+    { mayRepeatLate = true } = {},
+  ) => {
+    const send = store.once(append);
+    const result = await send().catch((error: unknown) => {
+      const isUnknown = error instanceof ProaError && error.applied !== "no";
+      if (isUnknown && mayRepeatLate) departure.postpone(() => send().then(joinedBy));
+      throw error;
+    });
+    return { result, joined: joinedBy(result) };
+  };
+  const createdBy = (result: CommandResult): Joined | null => {
+    if (result.status === "preconditionFailed") return null;
+    const { revision } = done(result);
+    const version = { revision, modRevision: revision, value: put.value };
+    return { name, key, lease, ...version, isExclusive: true, hasReplacedValue: false };
+  };
   let isOvertaken = false;
   for (const retry = store.retries(); ; retry()) {
-    const created = await store.runOnce((writer) => writePut(writer, { ...put, ifRevision: 0 }));
-    if (created.status !== "preconditionFailed") {
-      const { revision } = done(created);
-      return { key, lease, revision, modRevision: revision, isNew: true, value: put.value, hasReplacedValue: false };
-    }
+    const created = await write((writer) => writePut(writer, { ...put, ifRevision: 0 }), createdBy);
+    if (created.joined !== null) return created.joined;
     const { state } = await readKey(store, key);
     const hasWaited = await liveness.resolveDoubt(call);
     if (liveness.isDisconnected) return null; // the key may be that of a retry
@@ -156,24 +214,23 @@ async function enqueue(call: RpcCall, contender: Contender, liveness: ClientLive
     // that of the read, because a busy node may handle that response before a cancellation that came earlier.
     const condition =
       !isOvertaken || (value === null && state.value.length > 0)
-        ? ({ target: "mod_revision", operand: created.modRevision } as const)
+        ? ({ target: "mod_revision", operand: created.result.modRevision } as const)
         : ({ target: "create_revision", operand: state.createRevision } as const);
     const newValue = value ?? state.value;
     const then = written(writePut, { ...put, value: newValue, ifRevision: null });
-    const rewritten = await runIf(store, [{ key, relation: "=", ...condition }], then);
-    if (rewritten === null) {
-      isOvertaken = true;
-      continue;
-    }
-    return {
-      key,
-      lease,
-      revision: state.createRevision,
-      modRevision: rewritten,
-      isNew: false,
-      value: newValue,
-      hasReplacedValue: compareBytes(newValue, state.value) !== 0,
+    const rewrittenBy = (result: CommandResult): Joined | null => {
+      const modRevision = revisionIfSucceeded(result);
+      if (modRevision === null) return null;
+      const version = { revision: state.createRevision, modRevision, value: newValue };
+      const hasReplacedValue = compareBytes(newValue, state.value) !== 0;
+      return { name, key, lease, ...version, isExclusive: false, hasReplacedValue };
     };
+    const compare = [{ key, relation: "=", ...condition }] as const;
+    const { joined } = await write((writer) => writeTxn(writer, { compare, then, else: noBytes }), rewrittenBy, {
+      mayRepeatLate: condition.target === "mod_revision", // any other write could replace the version of a retry
+    });
+    if (joined !== null) return joined;
+    isOvertaken = true;
   }
 }
 
@@ -190,11 +247,11 @@ function permissionsToContend(name: Uint8Array, lease: Id): readonly KeyPermissi
 /** One step of the wait. */
 async function awaitTurn(call: RpcCall, query: TurnQuery, liveness: ClientLiveness): Promise<Turn> {
   const { context } = call;
-  const { router, group } = context.service;
+  const { node, group } = context.service;
   const turn = await liveness.turn(context, query);
   if (turn === null) return awaitPredecessor(call, query, liveness);
-  if (turn !== "waiting" || liveness.isDisconnected || !router.outages.has(group)) return turn;
-  // A node that is cut off would never see the turn. The read then fails, and the client can try another node.
+  if (turn !== "waiting" || liveness.isDisconnected || node.hosts(group)) return turn;
+  // The host that this node has polled may be cut off or lag.
   return readTurn(context.store, query);
 }
 
@@ -215,47 +272,4 @@ async function awaitPredecessor(call: RpcCall, query: TurnQuery, liveness: Clien
 async function readTurn(store: StoreAccess, query: TurnQuery): Promise<Turn> {
   const { turn } = readTurnResponse(await store.read((writer) => writeTurnQuery(writer, query), 1));
   return turn ?? (await positionOf(store, query)).turn;
-}
-
-/** If the key cannot be deleted, it ends with its lease. */
-async function leave({ store, service }: EtcdContext, waiter: Joined, query: TurnQuery): Promise<void> {
-  if (!service.spaces.has(service.group)) return;
-  try {
-    await deleteKey(store, waiter, query).catch((error: unknown) => {
-      // The client's token may have expired during the wait, or its permission may have been revoked.
-      if (error instanceof ProaError && error.exit === 8) return deleteKey(store.as(ownCaller), waiter, query);
-      throw error;
-    });
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-  }
-}
-
-async function deleteKey(store: StoreAccess, waiter: Joined, query: TurnQuery): Promise<void> {
-  const { key, modRevision, isNew } = waiter;
-  const writtenAt = (operand: number): Comparison => ({ key, target: "mod_revision", relation: "=", operand });
-  const remove = written(writeDelete, { key, ifRevision: null });
-  if (isNew && (await runIf(store, [writtenAt(modRevision)], remove)) !== null) return;
-  // Another call may hold the lock with this key, but not while an older key exists.
-  for (;;) {
-    const { state } = await readKey(store, key);
-    if (state?.createRevision !== waiter.revision) return;
-    const isOfRetry = state.modRevision !== modRevision && compareBytes(state.value, waiter.value) === 0;
-    if (isOfRetry) return;
-    const before = await predecessorOf(store, query);
-    if (before === null) return;
-    const waits = {
-      key: before.key,
-      target: "create_revision",
-      relation: "=",
-      operand: before.create_revision,
-    } as const;
-    if ((await runIf(store, [writtenAt(state.modRevision), waits], remove)) !== null) return;
-  }
-}
-
-/** Returns the revision of the write; null if a comparison has failed. */
-async function runIf(store: StoreAccess, compare: readonly Comparison[], then: Uint8Array): Promise<number | null> {
-  const result = done(await store.runOnce((writer) => writeTxn(writer, { compare, then, else: noBytes })));
-  return readTxnResult(result.body ?? noBytes).succeeded ? result.revision : null;
 }

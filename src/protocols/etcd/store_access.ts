@@ -15,6 +15,7 @@ import {
   readResult,
   writeOnce,
 } from "../../wire/mod.ts";
+import { Availability } from "./availability.ts";
 import { etcdError } from "./errors.ts";
 import { QueueGate } from "./queue_gate.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
@@ -36,11 +37,13 @@ export class SharedAccess {
   acknowledgedRevision = 0;
   readonly writes: Coalescer;
   readonly queues: QueueGate;
+  readonly availability: Availability;
   private readonly gets: Partial<Record<Consistency, Coalescer>> = {};
 
   constructor(readonly service: ServiceContext) {
     this.writes = new Coalescer(service, templateOf("write", "linearizable"));
     this.queues = new QueueGate(service.clock);
+    this.availability = new Availability(service);
   }
 
   getsWith(consistency: Consistency): Coalescer {
@@ -56,6 +59,8 @@ export class StoreAccess {
     private readonly caller: Caller,
     /** Set for one call: the reservation that keeps the memory for its results. */
     readonly memory?: Reservation,
+    /** Replaces the newest acknowledged revision as the one that a serializable read must include. */
+    private readonly floor?: number,
   ) {
     this.service = shared.service;
   }
@@ -70,8 +75,17 @@ export class StoreAccess {
     return new StoreAccess(this.shared, caller, this.memory);
   }
 
+  /** The same access for serializable reads that need no later write than that of `revision`. */
+  since(revision: number): StoreAccess {
+    return new StoreAccess(this.shared, this.caller, this.memory, revision);
+  }
+
   get acknowledgedRevision(): number {
-    return this.shared.acknowledgedRevision;
+    return this.floor ?? this.shared.acknowledgedRevision;
+  }
+
+  get availability(): Availability {
+    return this.shared.availability;
   }
 
   get queues(): QueueGate {
@@ -127,31 +141,35 @@ export class StoreAccess {
   }
 
   /**
-   * Like {@link run}, for a caller that must know whether its command took effect. After an unknown outcome, the command is
-   * sent again under the same request id, for one more request timeout.
+   * Returns a function like {@link run}, for a caller that must know whether its command took effect. After an unknown outcome,
+   * the command is sent again under the same request id, for one more request timeout. If the outcome is still unknown, another
+   * call of the function can learn it.
    */
-  async runOnce(append: Append): Promise<CommandResult> {
+  once(append: Append): () => Promise<CommandResult> {
     const { router, group, platform } = this.service;
     const session = Buffer.from(platform.randomBytes(10)).toString("hex");
     const id = { born: router.viewOf(group).appliedIndex, session, seq: 1 };
     const once = { ...id, commands: written(append) };
-    let unknown: { readonly error: ProaError; readonly retry: () => void } | null = null;
-    for (;;) {
-      try {
-        unknown?.retry();
-        const response = await this.submit(templateOf("write", "linearizable"), (writer) => writeOnce(writer, once), 1);
-        const { status, body = noBytes } = readResult(response);
-        if (onceStatusError(status) !== null) break;
-        return this.acknowledge(readResult(new ByteReader(body)));
-      } catch (error) {
-        // The rejection of a repeat says nothing about the first attempt.
-        if (!(error instanceof ProaError) || error.applied === "no") throw unknown?.error ?? error;
-        mark("etcd: write of a contender repeated");
-        unknown ??= { error, retry: this.retries() };
+    const send = (): Promise<ByteReader> =>
+      this.submit(templateOf("write", "linearizable"), (writer) => writeOnce(writer, once), 1);
+    let unknown: ProaError | null = null;
+    return async () => {
+      for (let retry: (() => void) | null = null; ; retry ??= this.retries()) {
+        try {
+          retry?.();
+          const { status, body = noBytes } = readResult(await send());
+          if (onceStatusError(status) !== null) break;
+          return this.acknowledge(readResult(new ByteReader(body)));
+        } catch (error) {
+          // The rejection of a repeat says nothing about the first attempt.
+          if (!(error instanceof ProaError) || error.applied === "no") throw unknown ?? error;
+          mark("etcd: write of a contender repeated");
+          unknown ??= error;
+        }
       }
-    }
-    if (unknown !== null) throw unknown.error;
-    return this.run(append); // this node is so far behind that the store takes its id for an evicted one
+      if (unknown !== null) throw unknown;
+      return this.run(append); // this node is so far behind that the store takes its id for an evicted one
+    };
   }
 
   private acknowledge(result: CommandResult): CommandResult {

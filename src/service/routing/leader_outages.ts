@@ -22,7 +22,8 @@ export class LeaderOutages {
   private readonly absences = new BoundedMap<GroupId, { readonly since: Millis; latest: Millis }>(groupsMax);
   /** The hosts of a group whose latest response named no leader, with the time of that response. */
   private readonly leaderlessHosts = new BoundedMap<GroupId, Map<NodeId, Millis>>(groupsMax);
-  private readonly electionMsMax: Millis;
+  /** The longest time that an election takes. */
+  readonly electionMsMax: Millis;
 
   constructor(private readonly options: LeaderOutagesOptions) {
     const { electionTimeoutMs = 1000 } = options;

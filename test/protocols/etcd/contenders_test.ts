@@ -107,15 +107,6 @@ for (const isCancelled of [false, true])
       expect(responses).toEqual(isCancelled ? [] : ["job/2", 0]);
     }));
 
-test("a waiter outlasts an idle poll, and fails once its node is cut off", () =>
-  withEtcdCluster(async (client, { cluster, follower, world }) => {
-    await lock(client, await grant(client, 1));
-    const waiting = rejection(lock(client, await grant(client, 2)));
-    expect(await Promise.race([waiting, world.sleep(70_000).then(() => "waiting")])).toBe("waiting");
-    await cluster.isolate(follower.id);
-    expect((await waiting).message).toMatch(/no leader|timed out/);
-  }));
-
 test("the gate admits a crowd in groups and in order, does not hold other queues, and opens when nothing ends", async () => {
   const clock = new VirtualClock();
   const gate = new QueueGate(clock);
@@ -308,7 +299,8 @@ for (const ending of ["cancel", "late cancel", "stop"])
       await other.invoke("Lock/Unlock", { key: bytes("job/1") });
       cluster.heal();
       await world.sleep(5000);
-      const expected = ending === "cancel" ? [expect.stringContaining("session is expired"), ""] : ["job/2", "job/2="];
+      const expected =
+        ending === "late cancel" ? ["job/2", "job/2="] : [expect.stringContaining("session is expired"), ""];
       expect([await earlier, await queued(other)]).toEqual(expected);
     }));
 

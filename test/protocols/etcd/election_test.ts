@@ -63,7 +63,11 @@ test("only the oldest candidate leads, while others join, repeat their campaign,
     };
     for (const ID of leases) await call("Lease/LeaseGrant", { ID, TTL: 3600 });
     await call("Election/Campaign", { name: bytes("e2") }); // another election, although its name has the same prefix
-    open("Election/Observe", { name }, ({ kv }) => observed.push(text(kv.value)));
+    open("Election/Observe", { name }, ({ kv }) => {
+      // At its turn, the earlier of two waiting calls writes the key again.
+      const isRepeat = observed.at(-1) === text(kv.value) && queue[0].campaigns.length > 1;
+      if (!isRepeat) observed.push(text(kv.value));
+    });
     for (let step = 0; step < 100; step++) {
       const action = pick(random, [...Object.keys(steps), "campaign", "campaign", "campaign"]);
       const where = `step ${step}: ${action}`;

@@ -124,6 +124,24 @@ test("a waiter fails at once when its space is removed", () =>
     expect(await Promise.race([waiting.then(() => "failed"), world.sleep(1000)])).toBe("failed");
   }));
 
+test("a waiter gets its turn although the host that its node polls is cut off", () =>
+  withRemoteSpace(async (client, hosts, { cluster, world }) => {
+    await put(client, "lock/holder", "");
+    const waiting = client.invoke("Lock/Lock", { name: Buffer.from("lock") }).then(() => "granted", String);
+    const polled = await until(() =>
+      hosts.find(({ service }) => service.context.spaces.contextOf({ name: "remote", id: 1 }).watches.count > 0),
+    );
+    cluster.cut(
+      hosts.flatMap(({ id }) => [
+        { from: id, to: polled.id },
+        { from: polled.id, to: id },
+      ]),
+    );
+    await until(() => polled.node.view(1).leader === null);
+    await client.invoke("Lock/Unlock", { key: Buffer.from("lock/holder") });
+    expect(await Promise.race([waiting, world.sleep(10_000)])).toBe("granted");
+  }));
+
 test("a lock names the memory limit of a host that has no room for its waiter", () =>
   withRemoteSpace(async (client, hosts) => {
     await put(client, "lock/holder", "");

@@ -1,0 +1,105 @@
+/**
+ * Takes the key of a failed or cancelled call out of its queue. The key would otherwise take the lock for a client that no
+ * longer waits, so a node that cannot delete it now does so as soon as it is available again.
+ */
+import { written } from "../../lib/byte_writer.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { compareBytes } from "../../lib/key_order.ts";
+import { transientCodes } from "../../client/call_errors.ts";
+import { ownCaller } from "../../service/access/access.ts";
+import { type Comparison, writeDelete } from "../../wire/mod.ts";
+import { readKey, runIf } from "./commands.ts";
+import type { EtcdContext } from "./context.ts";
+import { EtcdError } from "./errors.ts";
+import { predecessorOf, turnQueryOf } from "./queue_keys.ts";
+import type { StoreAccess } from "./store_access.ts";
+
+/** The version of a key that a call has written. */
+export interface WrittenKey {
+  readonly name: Uint8Array;
+  readonly key: Uint8Array;
+  /** The revision that created the key. */
+  readonly revision: number;
+  readonly modRevision: number;
+  readonly value: Uint8Array;
+  /** Whether no other call can have got the lock with this version. */
+  readonly isExclusive: boolean;
+}
+
+export class Departure {
+  /** Resolves when the key is gone or belongs to another call, or when the node gives up. */
+  ended: Promise<void> = Promise.resolve();
+
+  constructor(private readonly context: EtcdContext) {}
+
+  /** Resolves after the first attempt, for which the client of a failed call waits. */
+  async begin(key: WrittenKey, { isCancelled }: { readonly isCancelled: boolean }): Promise<void> {
+    const first = this.attempt(() => this.remove(key, { expectsRetry: false }));
+    const again = (): Promise<void> => this.remove(key, { expectsRetry: !isCancelled });
+    this.ended = first.then((isDone) => (isDone ? undefined : this.repeat(again)));
+    await first;
+  }
+
+  /** For a call whose node is unavailable. `find` resolves to null if the call has written nothing. */
+  postpone(find: () => Promise<WrittenKey | null>): void {
+    this.ended = this.repeat(async () => {
+      const key = await find();
+      if (key !== null) await this.remove(key, { expectsRetry: true });
+    });
+  }
+
+  private async repeat(step: () => Promise<void>): Promise<void> {
+    while (await this.context.store.availability.recovery()) {
+      if (await this.attempt(step)) return;
+    }
+  }
+
+  /** Returns false if another attempt may succeed. After any other failure, the key ends with its lease. */
+  private async attempt(step: () => Promise<void>): Promise<boolean> {
+    const { spaces, group } = this.context.service;
+    try {
+      if (spaces.has(group)) await step();
+      return true;
+    } catch (error) {
+      if (error instanceof EtcdError) return false; // the queue has kept changing
+      if (!(error instanceof ProaError)) throw error;
+      return error.applied === "no" && !transientCodes.has(error.code);
+    }
+  }
+
+  private remove(key: WrittenKey, options: { readonly expectsRetry: boolean }): Promise<void> {
+    const { store } = this.context;
+    return deleteKey(store, key, options).catch((error: unknown) => {
+      // The client's token may have expired during the wait, or its permission may have been revoked.
+      if (error instanceof ProaError && error.exit === 8) return deleteKey(store.as(ownCaller), key, options);
+      throw error;
+    });
+  }
+}
+
+/** `expectsRetry`: the client has received an error, so any later version is probably that of its next call. */
+async function deleteKey(
+  store: StoreAccess,
+  own: WrittenKey,
+  { expectsRetry }: { readonly expectsRetry: boolean },
+): Promise<void> {
+  const { key, modRevision } = own;
+  const writtenAt = (operand: number): Comparison => ({ key, target: "mod_revision", relation: "=", operand });
+  const remove = written(writeDelete, { key, ifRevision: null });
+  if (own.isExclusive && ((await runIf(store, [writtenAt(modRevision)], remove)) !== null || expectsRetry)) return;
+  // Another call may hold the lock with this key, but not while an older key exists.
+  for (;;) {
+    const { state } = await readKey(store, key);
+    if (state?.createRevision !== own.revision) return;
+    if (state.modRevision !== modRevision && (expectsRetry || compareBytes(state.value, own.value) === 0)) return;
+    const before = await predecessorOf(store, turnQueryOf(own));
+    if (before === null) return;
+    const waits = {
+      key: before.key,
+      target: "create_revision",
+      relation: "=",
+      operand: before.create_revision,
+    } as const;
+    if ((await runIf(store, [writtenAt(state.modRevision), waits], remove)) !== null) return;
+  }
+}
