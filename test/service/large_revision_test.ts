@@ -188,6 +188,6 @@ test("a delete whose previous values do not fit into a response says that it was
   withSmallNode(async ({ etcd, client }) => {
     for (let count = 0; count < 50; count++) await client.put(`k9${count}`, value); // beyond the results of a transaction
     const { message } = await post(etcd, "kv/deleterange", { key: btoa("k"), range_end: btoa("l"), prev_kv: true });
-    expect(message).toMatch(/the keys were deleted, but their previous values exceed 1 MiB: .* at revision \d+$/);
+    expect(message).toMatch(/was applied at revision \d+, but its response exceeds 1 MiB: .* at revision \d+$/);
     expect(await client.get("k10")).toBeNull();
   }));

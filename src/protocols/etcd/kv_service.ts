@@ -40,14 +40,13 @@ import { countAsResponse, RangeReader, readRange } from "./ranges.ts";
 import { creationSelectionOf } from "./range_selection.ts";
 import { checkRequestSize } from "./request_size.ts";
 import { type Rpc, type RpcCall, unary } from "./rpc.ts";
-import type { StoreAccess } from "./store_access.ts";
+import { ReadBack } from "./read_back.ts";
 import { streamRange } from "./streamed_range.ts";
 import { runTxn } from "./txn.ts";
 import { exceedsQuota, rejectOverQuota } from "./quota.ts";
 import { serverStream } from "./server_stream.ts";
 import { rangeParts } from "./range_stream.ts";
 import { afterChange } from "../../service/call.ts";
-import { sizeText } from "../../lib/size.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 
 export function kvService(): readonly Rpc[] {
@@ -65,7 +64,7 @@ export function kvService(): readonly Rpc[] {
     DeleteRangeResponse,
     async (request, { context }) => {
       checkRequestSize(context.settings, request);
-      const { revision, deleted, previous } = await deleteKeys(context.store, request);
+      const { revision, deleted, previous } = await deleteKeys(context, request);
       await afterChange(resolveLeaseIds(context, previous));
       return { header: headerOf(context, revision), deleted, prev_kvs: previous };
     },
@@ -172,9 +171,10 @@ interface DeleteOutcome {
 }
 
 export async function deleteKeys(
-  store: StoreAccess,
+  context: EtcdContext,
   { key, range_end, prev_kv }: DeleteRangeRequest,
 ): Promise<DeleteOutcome> {
+  const { store } = context;
   const range = rangeOf(key, range_end);
   const remove = (writer: ByteWriter): void => {
     if (range_end.length === 0) writeDelete(writer, { key, ifRevision: null });
@@ -185,6 +185,7 @@ export async function deleteKeys(
     return { revision, deleted: changed, previous: [] };
   }
   const query = written(writeRange, { ...range, limit: null, keysOnly: false });
+  using readBack = new ReadBack(context);
   const { revision, responses, deleted } = await runAtomically(store, [
     (branch) => writeTxnQuery(branch, query),
     remove,
@@ -196,12 +197,9 @@ export async function deleteKeys(
     return { revision, deleted, previous };
   }
   // The deleted keys did not fit into one response, so read them at the previous revision.
-  const before = new RangeReader(store, "linearizable", revision - 1);
-  const { kvs } = await afterChange(before.items(range, { limit: null, keysOnly: false })).catch((error: unknown) => {
-    if (!(error instanceof EtcdError) || error.code !== grpcCodes.resourceExhausted) throw error;
-    const reason = `the keys were deleted, but their previous values exceed ${sizeText(store.responseBytesMax)}`;
-    throw new EtcdError(error.code, `etcdserver: ${reason}: read them in pages at revision ${revision - 1}`);
-  });
+  const { kvs } = await readBack.respond({ revision, changed: deleted }, async (open) =>
+    new RangeReader(await open(), "stale", revision - 1).items(range, { limit: null, keysOnly: false }),
+  );
   return { revision, deleted, previous: kvs };
 }
 

@@ -19,7 +19,7 @@ export function lockService(contenders: Contenders): readonly Rpc[] {
       UnlockRequest,
       HeaderOnlyResponse,
       async ({ key }, { context }) => {
-        const { revision } = await deleteKeys(context.store, { key, range_end: noBytes, prev_kv: false });
+        const { revision } = await deleteKeys(context, { key, range_end: noBytes, prev_kv: false });
         return { header: headerOf(context, revision) };
       },
     ),

@@ -1,7 +1,7 @@
 /**
  * One branch of a transaction: converts its operations for the store, and builds the responses from the results.
  *
- * A range with too many keys for the log is read afterwards, at the transaction's revision.
+ * A range with too many keys for the log is read afterwards, at the transaction's revision; see read_back.ts.
  */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter, written } from "../../lib/byte_writer.ts";
@@ -9,8 +9,11 @@ import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/
 import { RangeIndex } from "../../service/watch/range_index.ts";
 import type { KeyRange, TxnOperationResult } from "../../wire/mod.ts";
 import {
+  readCreatedResponse,
   readRangeResponse,
   scanCostMax,
+  txnOrderedKeysMax,
+  writeCreatedQuery,
   writeDelete,
   writeDeleteRange,
   writePut,
@@ -22,41 +25,41 @@ import { keyValueOf, leaseOf, rangeOf, textOf } from "./key_values.ts";
 import type { KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp } from "./proto/kv_messages.ts";
 import { creationSelectionOf, filterAndSort } from "./range_selection.ts";
 import { type FoundRange, countAsResponse, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
+import { type OpenRevisions, revisionBefore, type Written } from "./read_back.ts";
 import type { StoreAccess } from "./store_access.ts";
 import type { ObservedKey } from "./txn_compare.ts";
-import { mark, pageSize } from "../../lib/simulation.ts";
-
-/** The most keys that a transaction lists in the log to find the oldest or newest of them. */
-const queueKeysMax = 16;
+import { pageSize } from "../../lib/simulation.ts";
 
 /** The store's result for a branch. */
-export interface BranchResult {
+export interface BranchResult extends Written {
   readonly operations: readonly TxnOperationResult[];
-  readonly revision: number;
-  readonly changed: number;
 }
+
+type Found = Pick<FoundRange, "kvs" | "more" | "count">;
 
 export class TxnPlan {
   /** The number of store operations. */
   count = 0;
+  /** Whether an operation reads keys within the transaction. */
+  hasQueries = false;
   private readonly branch: ByteWriter;
   /** The results of ranges at older revisions, which no transaction can change. */
   private readonly historical = new Map<RangeRequest, FoundRange>();
   /** The most keys that one range reads in the log. Together, the ranges leave half of the limit to the comparisons. */
   private readonly rangeKeysMax: number;
 
-  /** `observed` has the keys whose value or lease a put keeps. */
+  /** `observed` has the keys whose value or lease a put keeps. `hasQueues`: the cluster has the feature level `queues`. */
   constructor(
     private readonly operations: readonly RequestOp[],
     private readonly observed: ReadonlyMap<string, ObservedKey>,
+    private readonly hasQueues: boolean,
   ) {
     const wide = operations.filter(
       (one) => ((one.request_range ?? one.request_delete_range)?.range_end.length ?? 0) > 0,
     );
     this.rangeKeysMax = Math.floor(scanCostMax / 2 / Math.max(1, wide.length));
     this.branch = new ByteWriter(operations.reduce((bytes, operation) => bytes + estimatedBytes(operation), 0));
-    const lastWrite = operations.findLastIndex(({ request_range: range }) => range === null);
-    for (const [position, operation] of operations.entries()) this.add(operation, position > lastWrite);
+    for (const operation of operations) this.add(operation);
   }
 
   get bytes(): Uint8Array {
@@ -75,7 +78,7 @@ export class TxnPlan {
   }
 
   /** The responses, in the order of the operations. */
-  async responses(store: StoreAccess, result: BranchResult): Promise<readonly ResponseOp[]> {
+  async responses(store: StoreAccess, result: BranchResult, open: OpenRevisions): Promise<readonly ResponseOp[]> {
     const header = { revision: result.revision };
     let changed = 0;
     /** The revision that an operation reads or creates. It is the previous revision until the first change. */
@@ -88,22 +91,22 @@ export class TxnPlan {
     for (const [position, operation] of this.operations.entries()) {
       const { request_range: range, request_put: put, request_delete_range: remove } = operation;
       const queried = this.queriedRange(operation);
-      const logged = queried === null ? [] : await completeKeys(results.next().value);
+      const item = queried === null ? undefined : results.next().value;
+      const isSelected = this.selectionOf(operation) !== null;
+      const logged = queried === null || isSelected ? [] : await completeKeys(item);
       let keys = logged ?? [];
-      let past = range && this.historical.get(range);
-      countAsResponse(store, keys);
-      if (logged === null && queried !== null) {
+      let past = isSelected ? selectedKeys(item) : range && this.historical.get(range);
+      countAsResponse(store, isSelected ? (past?.kvs ?? []) : keys);
+      if (queried !== null && (isSelected ? past : logged) === null) {
         // The range was too large for the log, so it is read now.
-        mark("etcd: range read after its transaction");
         const earlier = writesTo(queried, this.operations.slice(0, position));
         const isLast = writesTo(queried, this.operations.slice(position + 1)).length === 0;
         await spend(this.operations.length);
         if (range === null || (earlier.length > 0 && !isLast))
-          keys = await readAfter(earlier, queried, { store, result });
+          keys = await readAfter(earlier, queried, { store: await open(), result });
         else {
-          // Any node that has applied the transaction can serve its revision.
           const revision = isLast ? result.revision : revisionBefore(result);
-          past = await readRange(store, { ...range, revision, serializable: true });
+          past = await readRange(await open(), { ...range, revision, serializable: true });
         }
       }
       budget.spend(keys);
@@ -135,16 +138,19 @@ export class TxnPlan {
     return responses;
   }
 
-  private add(operation: RequestOp, isAfterWrites: boolean): void {
+  private add(operation: RequestOp): void {
     const { request_put: put, request_delete_range: remove } = operation;
     const { branch } = this;
     const range = this.queriedRange(operation);
     if (range !== null) {
       const keysOnly = operation.request_range?.count_only === true;
-      writeTxnQuery(
-        branch,
-        written(writeRange, { ...range, limit: pageSize(this.keysMaxOf(operation, isAfterWrites)), keysOnly }),
-      );
+      const selection = this.selectionOf(operation);
+      const query =
+        selection === null
+          ? written(writeRange, { ...range, limit: pageSize(this.rangeKeysMax), keysOnly })
+          : written(writeCreatedQuery, { ...range, ...selection, revision: null });
+      writeTxnQuery(branch, query);
+      this.hasQueries = true;
       this.count++;
     }
     if (put !== null) this.addPut(put);
@@ -154,10 +160,10 @@ export class TxnPlan {
     this.count++;
   }
 
-  /** The store finds the ends of a long queue faster after the transaction than the log could list the queue. */
-  private keysMaxOf({ request_range: range }: RequestOp, isAfterWrites: boolean): number {
-    const isEndOfQueue = range !== null && creationSelectionOf(range) !== null && isAfterWrites;
-    return isEndOfQueue ? Math.min(queueKeysMax, this.rangeKeysMax) : this.rangeKeysMax;
+  /** Set if the store selects the first or last keys of a queue itself. Otherwise the transaction lists the whole queue. */
+  private selectionOf({ request_range: range }: RequestOp): ReturnType<typeof creationSelectionOf> {
+    const maySelect = this.hasQueues && this.rangeKeysMax >= txnOrderedKeysMax;
+    return maySelect && range?.revision === 0 ? creationSelectionOf(range) : null;
   }
 
   /** The range that an operation reads within the transaction, before it writes. */
@@ -196,6 +202,14 @@ async function completeKeys(item: TxnOperationResult | undefined): Promise<reado
   return more ? null : await mapInSlices(items, ({ key, state }) => keyValueOf(key, state));
 }
 
+/** The response to a query by creation; null if it was omitted. */
+function selectedKeys(item: TxnOperationResult | undefined): Found | null {
+  const response = item?.kind === "query" ? readCreatedResponse(new ByteReader(item.answer)) : null;
+  if (response === null) return null;
+  const { items, matches, count } = response;
+  return { kvs: items.map(({ key, state }) => keyValueOf(key, state)), more: matches > items.length, count };
+}
+
 /** The keys of `range` at the point of a transaction where it has written only the `earlier` ranges. */
 async function readAfter(
   earlier: readonly KeyRange[],
@@ -203,7 +217,7 @@ async function readAfter(
   { store, result }: { readonly store: StoreAccess; readonly result: BranchResult },
 ): Promise<readonly KeyValue[]> {
   const read = async (revision: number): Promise<readonly KeyValue[]> =>
-    (await new RangeReader(store, "linearizable", revision).items(range, { limit: null, keysOnly: false })).kvs;
+    (await new RangeReader(store, "stale", revision).items(range, { limit: null, keysOnly: false })).kvs;
   const before = await read(revisionBefore(result));
   if (earlier.length === 0) return before;
   const written = new RangeIndex<null>();
@@ -216,10 +230,6 @@ async function readAfter(
   };
   const unchanged = await filterInSlices(before, (kv) => !isWritten(kv));
   return sortInSlices(unchanged.concat(await filterInSlices(after, isWritten)), (a, b) => Buffer.compare(a.key, b.key));
-}
-
-function revisionBefore({ revision, changed }: BranchResult): number {
-  return changed > 0 ? revision - 1 : revision;
 }
 
 /** The ranges that `operations` write and that overlap `range`. */

@@ -64,8 +64,11 @@ export interface PolicyFloor {
   readonly revision: number | null;
 }
 
-/** A listener that is still reading the history from disk calls `postpone`, and is called again later. */
-export type CompactionListener = (revision: number, postpone: () => void) => void;
+/**
+ * A listener that is still reading the history from disk calls `postpone`, and is called again later. So is a listener that
+ * calls `hold`, once it has called the function that `hold` returns. No later entry is applied meanwhile.
+ */
+export type CompactionListener = (revision: number, postpone: () => void, hold: () => () => void) => void;
 
 /** What the node's health monitor knows about a space. */
 export interface Pressure extends HistoryPressure {
@@ -109,6 +112,7 @@ export class StoreMachine implements ReplicatedMachine {
   /** The reads that wait for the disk, and whether a compaction waits for one of them. */
   waitingReads = 0;
   private isPostponed = false;
+  private compactionHolds = 0;
   private isLoading = false;
   private readonly wake: () => void;
   /** This group's budget in the current turn, for applying and for each of the two kinds of reads. Keys. */
@@ -153,7 +157,7 @@ export class StoreMachine implements ReplicatedMachine {
   }
 
   get isWaiting(): boolean {
-    return this.isPostponed || this.isStuck || this.awaitsValues || this.isLoadPaused;
+    return this.isPostponed || this.compactionHolds > 0 || this.isStuck || this.awaitsValues || this.isLoadPaused;
   }
 
   private get awaitsValues(): boolean {
@@ -191,13 +195,14 @@ export class StoreMachine implements ReplicatedMachine {
 
   apply(entry: Entry, results: ByteWriter | null): boolean {
     // A compaction listener that is called again may wake the group, in a busy loop.
-    if (this.isPostponed || this.awaitsValues) return false;
+    if (this.isPostponed || this.compactionHolds > 0 || this.awaitsValues) return false;
     // Each call gets a whole slice, so that ordinary batches are not split. A turn thus spends up to two slices.
     if (this.store.applyCost - this.applyCostBeforeTurn >= this.sliceKeys) return false;
     if (this.compactionListeners.size > 0 && entry.kind === "commands" && !this.isApplying) {
       const revision = compactionIn(entry.payload);
       const postpone = (): void => void (this.isPostponed = this.waitingReads > 0);
-      if (revision > 0) for (const listener of this.compactionListeners) listener(revision, postpone);
+      if (revision > 0)
+        for (const listener of this.compactionListeners) listener(revision, postpone, this.holdCompaction);
       if (this.isWaiting) return false;
       if (revision > 0) this.retention.beforeCompaction(this.now());
     }
@@ -209,6 +214,13 @@ export class StoreMachine implements ReplicatedMachine {
     else if (this.store.awaited?.isWaiting === true) this.store.awaited.whenReady(this.wake);
     return isComplete;
   }
+
+  private readonly holdCompaction = (): (() => void) => {
+    this.compactionHolds++;
+    return () => {
+      if (--this.compactionHolds === 0) this.wake();
+    };
+  };
 
   prefetch(entries: readonly Entry[]): void {
     const { store } = this;
