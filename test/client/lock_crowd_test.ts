@@ -1,8 +1,10 @@
 /** What a long queue costs: requests and reads of the store, counted in virtual time. */
 import { expect, test } from "bun:test";
+import { windowSize } from "../../src/client/leases/election.ts";
 import { onQueued } from "../../src/client/leases/lock.ts";
 import { connect } from "../../src/connect.ts";
 import { simulation } from "../../src/lib/simulation.ts";
+import { linksBetween } from "../../src/sim/world/links.ts";
 import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
@@ -175,6 +177,80 @@ test("a waiter gets its turn although no node has memory for its poll", () =>
     await first.release();
     expect((await second).token).toBe(first.token + 1);
     other.close();
+  }));
+
+/** Starts a waiter for the lock `l` whose client reaches only the follower, until `reconnect` is called. */
+async function waitOnFollower({ world, follower, cluster, newSession }: Scene) {
+  const { machine, library } = newSession();
+  const others = cluster.ids.filter((id) => id !== follower.id);
+  const reconnect = world.sockets.blocked.add(linksBetween([machine.process.id], others));
+  const waiting = library.lock("l", { ttlMs });
+  waiting.catch(() => undefined);
+  await world.sleep(2500);
+  return { waiting, reconnect };
+}
+
+test("a waiter whose poll is refused does not take its turn from a follower that lags", () =>
+  inVirtualTime(async (scene) => {
+    const { client, follower, world } = scene;
+    const first = await client.lock("l", { ttlMs });
+    follower.service.context.limits.watchersMax = 0;
+    const { waiting, reconnect } = await waitOnFollower(scene);
+    await first.release();
+    const released = await client.revision();
+    await until(() => follower.node.view(0).revision === released);
+    world.stateOf(follower).laggingGroup = 0;
+    await client.deleteRange({ prefix: "/proa/lock/l/" });
+    const third = await client.lock("l", { ttlMs });
+    expect(await Promise.race([waiting, world.sleep(3000).then(() => "waiting")])).toBe("waiting");
+    world.stateOf(follower).laggingGroup = undefined;
+    reconnect();
+    await third.release();
+    expect((await waiting).token).toBeGreaterThan(third.token);
+  }));
+
+test.each(["is cut off", "lags"])("a waiter whose node %s gets its turn from another node", (fault) =>
+  inVirtualTime(async (scene) => {
+    const { client, cluster, follower, world } = scene;
+    const first = await client.lock("l", { ttlMs });
+    const { waiting, reconnect } = await waitOnFollower(scene);
+    reconnect();
+    if (fault === "lags") world.stateOf(follower).laggingGroup = 0;
+    else await cluster.isolate(follower.id);
+    await first.release();
+    expect(await Promise.race([waiting, world.sleep(12_000)])).toMatchObject({ token: first.token + 1 });
+  }),
+);
+
+test("a wait that is aborted while its client reaches no node leaves the queue after the outage", () =>
+  inVirtualTime(async ({ client, cluster, world, newSession }) => {
+    const { key } = await client.lock("l", { ttlMs });
+    const { library } = newSession();
+    const controller = new AbortController();
+    const waiting = rejection(library.lock("l", { ttlMs, signal: controller.signal }));
+    const entries = async () => (await client.range({ prefix: "/proa/lock/l/" })).items;
+    await until(async () => (await entries()).length === 2);
+    for (const id of cluster.ids) cluster.kill(id);
+    controller.abort();
+    await waiting;
+    await world.sleep(25_000); // longer than a release
+    for (const id of cluster.ids) cluster.start(id);
+    await until(async () => (await entries()).length === 1);
+    expect(await client.get(key)).not.toBeNull();
+  }));
+
+test("an observer puts a new candidate after the candidates that it has not read yet", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const early = Array.from({ length: windowSize + 2 }, (_, at) => `${at}`);
+    for (const name of early) await client.put(`/proa/lock/e/${name}`, name);
+    const seen = [];
+    for await (const { value } of client.election("e").observe()) {
+      if (seen.push(value) > early.length) break;
+      await client.delete(`/proa/lock/e/${value}`);
+      if (seen.length === 1) await client.put("/proa/lock/e/late", "late");
+      if (value === "late") break;
+    }
+    expect(seen).toEqual([...early, "late"]);
   }));
 
 test("a follower learns of a release without waiting for the next entry", () =>

@@ -264,9 +264,26 @@ export class LeaseSession {
     return this.releasing;
   }
 
-  /** Releases the session of a call that has failed. If that fails too, the lease expires. */
+  /** Releases the session of a call that has failed. In an outage, it tries again until the lease expires. */
   abandon(): Promise<void> {
-    return pause(this.sessions.clock, abandonMsMax, { until: this.release().catch(nullIfFailed) });
+    const released = this.release().catch((error: unknown) => {
+      if (isPassing(error)) this.abandonLater(retryDelayMs(error));
+      return nullIfFailed(error);
+    });
+    return pause(this.sessions.clock, abandonMsMax, { until: released });
+  }
+
+  /** The timer keeps no program running. */
+  private abandonLater(delayMs: number): void {
+    const { clock, closing } = this.sessions;
+    const retry = (): void => {
+      if (closing.aborted) return;
+      this.releasing = null;
+      void this.abandon();
+    };
+    this.cancelTimer?.();
+    if (!closing.aborted && clock.now() < this.validity.expiresAt)
+      this.cancelTimer = clock.at(clock.now() + delayMs, retry, { unref: true });
   }
 
   /** Ends the session, and removes its lease and its key. Also succeeds if they are gone. */
