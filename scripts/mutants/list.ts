@@ -5,6 +5,7 @@ import { answersMutants } from "./answers.ts";
 import { clientMutants } from "./clients.ts";
 import { certificateMutants } from "./certificates.ts";
 import { datagramsMutants } from "./datagrams.ts";
+import { departureMutants } from "./departures.ts";
 import { diskMutants } from "./disk.ts";
 import { electionsMutants } from "./elections.ts";
 import { episodeMutants } from "./episodes.ts";
@@ -71,6 +72,7 @@ export const mutants: readonly Mutant[] = [
   ...wholeNodeMutants,
   ...clientMutants,
   ...queueMutants,
+  ...departureMutants,
   ...routingMutants,
   ...jobMutants,
   ...periodMutants,

@@ -14,6 +14,8 @@ import { serverOf } from "../world/incarnation.ts";
 import { makeCall, plainCall } from "./clients/caller.ts";
 import { Session } from "./clients/session.ts";
 import { forwardInChain, renewBeforeExpiry, stopWithHeldWrite, watchBeforeCatchUp } from "./late_requests.ts";
+import { abortInOutage, joinBesideCompaction, joinThroughLaggard, waitOnLaggard } from "./queues/delayed_contenders.ts";
+import { strandWaiters } from "./queues/stranded_waiters.ts";
 import { recoveryMs, type WholeCluster } from "./world/whole_cluster.ts";
 
 const rounds = 2;
@@ -35,9 +37,24 @@ export async function strandLeaders(cluster: WholeCluster): Promise<void> {
   await watchBeforeCatchUp(session, learner);
   for (let round = 0; round < rounds; round++) await strand(session, await awaitOneLeader(cluster), random);
   await forwardInChain(session, await awaitOneLeader(cluster), learner);
+  await disturbQueues(cluster, learner);
   const leader = await awaitOneLeader(cluster);
   if (cluster.plan.seed % 2 === 0) await renewBeforeExpiry(session, leader);
   else await stopWithHeldWrite(session, learner);
+}
+
+/** Each scene has its clients on a voter that follows. */
+async function disturbQueues(cluster: WholeCluster, learner: Host): Promise<void> {
+  const random = streamOf(cluster.plan.seed, "queues of strandings");
+  const settle = (): Promise<Host> => awaitOneLeader(cluster);
+  const drawNodes = async (): Promise<{ readonly leader: Host; readonly follower: Host }> => {
+    const leader = await settle();
+    const followers = cluster.hosts.filter((host) => host !== leader && host !== learner);
+    return { leader, follower: pick(random, followers) };
+  };
+  for (const play of [joinBesideCompaction, joinThroughLaggard, waitOnLaggard, abortInOutage])
+    await play(cluster, await drawNodes());
+  await strandWaiters(cluster, (await drawNodes()).follower, random, settle);
 }
 
 async function addLearner({ cluster, library }: Session, host: Host): Promise<void> {

@@ -18,6 +18,7 @@ import { contestLeases } from "./contested_leases.ts";
 import { deployAmongHotfixes } from "./hotfixes.ts";
 import { compactDuringRanges, deleteDuringSwap, reuseRequestId } from "./interrupted_calls.ts";
 import { fallBehind } from "./lagging_followers.ts";
+import { observeLateCandidate } from "./late_candidate.ts";
 import { waitInLongQueue } from "./long_queue.ts";
 import { raceForLock, raceForPeriod, raceToApply, raceWithLeases } from "./races.ts";
 import { revokeDuringBatch } from "./revocation.ts";
@@ -58,6 +59,7 @@ export function drawEpisodes(cluster: WholeCluster, counter: Counter): readonly 
     ["apply race", 4, raceToApply],
     ["hotfixes", 2, deployAmongHotfixes],
     ["long queue", 5, waitInLongQueue],
+    ["late candidate", 5, observeLateCandidate],
   ];
   return episodes
     .filter(([, every], at) => (seed + at) % every === 0)
