@@ -5,6 +5,7 @@
  */
 import { transientCodes } from "../../client/call_errors.ts";
 import { ProaError } from "../../lib/errors.ts";
+import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { ownCaller } from "../../service/access/access.ts";
@@ -62,6 +63,7 @@ export class Availability {
       const failure = await this.probe();
       if (idle.aborted) return;
       if (failure?.code === "OVERLOADED") continue;
+      if (failure !== null) mark("etcd: node of a waiter is unavailable");
       for (const listener of [...this.listeners]) listener(failure);
     }
   }

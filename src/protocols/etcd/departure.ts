@@ -5,6 +5,7 @@
 import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { compareBytes } from "../../lib/key_order.ts";
+import { mark } from "../../lib/simulation.ts";
 import { transientCodes } from "../../client/call_errors.ts";
 import { ownCaller } from "../../service/access/access.ts";
 import { type Comparison, writeDelete } from "../../wire/mod.ts";
@@ -50,6 +51,7 @@ export class Departure {
 
   private async repeat(step: () => Promise<void>): Promise<void> {
     while (await this.context.store.availability.recovery()) {
+      mark("etcd: key of a failed call deleted later");
       if (await this.attempt(step)) return;
     }
   }

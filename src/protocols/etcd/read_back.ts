@@ -69,6 +69,7 @@ export class ReadBack implements Disposable {
     const { node, group, clock } = this.context.service;
     // A leader gets the result when it applies the write, so a write without a result follows the compaction.
     if (revision <= this.oldest || (!this.hasResult && node.view(group).role === "leader")) return;
+    mark("etcd: compaction waits for a write's response");
     this.resumeCompaction = hold();
     this.cancelTimer ??= clock.at(clock.now() + holdMsMax, () => this[Symbol.dispose]());
   }
