@@ -149,8 +149,9 @@ function newCluster(
     ...(hasMarkedCa ? ["inherited CA"] : []),
     ...(hasInherited ? ["lineage"] : []),
     ...(withoutAuth ? ["without auth"] : []),
-    revisionBump === null ? "epoch" : `new lease ids, bump ${revisionBump}`,
+    ...(revisionBump === null ? [] : [`new lease ids, bump ${revisionBump}`]),
     ...(markCompacted ? ["compacted"] : []),
+    // Compatibility (0.7.0): its restore of a replica gets the same id, because an epoch changes no state.
     ...(replica === null ? [`level ${store.level}`] : []),
   ];
   const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });

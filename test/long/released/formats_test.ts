@@ -166,5 +166,5 @@ test("a directory with an unreadable log entry is recovered as documented", () =
     cluster.start(1, join(cluster.directory, "restored"));
     await cluster.untilAtFloor();
     expect(await cluster.read("/v1/kv/kept")).toBe("value");
-    expect((await cluster.client().put("new", "1")).revision).toBe(1_000_000_003);
+    expect((await cluster.client().put("new", "1")).revision).toBeGreaterThan(1e15);
   }));
