@@ -3,7 +3,6 @@
  * whether the lock is still held, or the node is cut off, lags or is out of service. A linearizable read tells them apart, and
  * one read serves all calls.
  */
-import { transientCodes } from "../../client/call_errors.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
@@ -20,11 +19,11 @@ const intervalMs = 1000;
 export type AvailabilityListener = (failure: ProaError | null) => void;
 
 /** Whether another node may serve a call that has failed with `error`. A busy node still passes on a turn. */
-export function showsUnavailability({ code }: ProaError): boolean {
-  return transientCodes.has(code) && code !== "OVERLOADED";
+export function showsUnavailability({ exit, code }: ProaError): boolean {
+  return exit === 3 && code !== "OVERLOADED";
 }
 
-export class Availability {
+export class AvailabilityProbe {
   private readonly listeners = new Set<AvailabilityListener>();
   /** Aborted when the last listener leaves. */
   private idle = new AbortController();

@@ -6,7 +6,6 @@ import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { compareBytes } from "../../lib/key_order.ts";
 import { mark } from "../../lib/simulation.ts";
-import { transientCodes } from "../../client/call_errors.ts";
 import { ownCaller } from "../../service/access/access.ts";
 import { type Comparison, writeDelete } from "../../wire/mod.ts";
 import { readKey, runIf } from "./commands.ts";
@@ -65,7 +64,7 @@ export class Departure {
     } catch (error) {
       if (error instanceof EtcdError) return false; // the queue has kept changing
       if (!(error instanceof ProaError)) throw error;
-      return error.applied === "no" && !transientCodes.has(error.code);
+      return error.applied === "no" && error.exit !== 3;
     }
   }
 

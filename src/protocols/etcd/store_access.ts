@@ -15,7 +15,7 @@ import {
   readResult,
   writeOnce,
 } from "../../wire/mod.ts";
-import { Availability } from "./availability.ts";
+import { AvailabilityProbe } from "./availability.ts";
 import { etcdError } from "./errors.ts";
 import { QueueGate } from "./queue_gate.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
@@ -37,13 +37,13 @@ export class SharedAccess {
   acknowledgedRevision = 0;
   readonly writes: Coalescer;
   readonly queues: QueueGate;
-  readonly availability: Availability;
+  readonly availability: AvailabilityProbe;
   private readonly gets: Partial<Record<Consistency, Coalescer>> = {};
 
   constructor(readonly service: ServiceContext) {
     this.writes = new Coalescer(service, templateOf("write", "linearizable"));
     this.queues = new QueueGate(service.clock);
-    this.availability = new Availability(service);
+    this.availability = new AvailabilityProbe(service);
   }
 
   getsWith(consistency: Consistency): Coalescer {
@@ -84,7 +84,7 @@ export class StoreAccess {
     return this.floor ?? this.shared.acknowledgedRevision;
   }
 
-  get availability(): Availability {
+  get availability(): AvailabilityProbe {
     return this.shared.availability;
   }
 
