@@ -85,12 +85,9 @@ export const departureMutants: readonly Mutant[] = [
     find: 'consistency: "linearizable"',
     replace: 'consistency: "stale"',
   }),
-  {
-    ...wholeMutant("departure: an observer lets a late candidate jump the queue", {
-      file: "src/client/leases/election.ts",
-      find: "(isWholeQueue && oldest.size < pageSize(windowSize))",
-      replace: "oldest.size < pageSize(windowSize)",
-    }),
-    faults: [],
-  },
+  wholeMutant("departure: an observer lets a late candidate jump the queue", {
+    file: "src/client/leases/election.ts",
+    find: "(isWholeQueue && oldest.size < pageSize(windowSize))",
+    replace: "oldest.size < pageSize(windowSize)",
+  }),
 ];
