@@ -213,7 +213,10 @@ export interface HealthReport extends Envelope {
   readonly payload: Uint8Array;
 }
 
-/** Forwards commands from a replica of `proa/raft` to its leader. The core ignores it; store nodes never send it. */
+/**
+ * Forwards commands from a replica of `proa/raft` to its leader. From feature level 10 on, a node of the store sends the
+ * holders of its spaces to the leader of `default` in it. The core ignores it.
+ */
 export interface Propose extends Envelope {
   readonly kind: "Propose";
   readonly payload: Uint8Array;

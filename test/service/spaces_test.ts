@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Client } from "../../src/client/client.ts";
 import { written } from "../../src/lib/byte_writer.ts";
 import { GroupViews } from "../../src/service/routing/group_views.ts";
-import { writeRules } from "../../src/wire/mod.ts";
+import { floorLevel, writeRules } from "../../src/wire/mod.ts";
 import { basic, enableUsers, errorIn, send } from "./users.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
 import { serverOf } from "../../src/sim/world/incarnation.ts";
@@ -361,7 +361,8 @@ test("a completed move reports the new voters, even through a node whose replica
   }));
 
 test("a node whose commit note predates a space never answers that the space does not exist", () =>
-  inVirtualTime({}, async (scene) => {
+  // At a higher level, the entry that records the founding stores a newer commit index.
+  inVirtualTime({ level: floorLevel }, async (scene) => {
     const { cluster, client, world, follower } = scene;
     await client.admin.createSpace({ name: "app" });
     await scene.newSession({ space: "app" }).library.put("k", "v");

@@ -109,7 +109,7 @@ export class HolderRecorder {
       (node) => space.holders?.includes(node) !== true && voters.includes(node) && storedIndexOf(node) > 0,
     );
     // With a majority in the first record, the other founders cannot elect a leader among themselves.
-    return holders.length < (space.holders === null ? majority(space.founders.length) : 1) ? null : { id, holders };
+    return holders.length < (space.holders === null ? majority(membership.voters.length) : 1) ? null : { id, holders };
   }
 
   private send(groups: readonly HostedGroup[]): void {
