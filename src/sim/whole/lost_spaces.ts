@@ -7,13 +7,14 @@ import { mark } from "../../lib/simulation.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { featureLevels, floorLevel, writeSpaceChange } from "../../wire/mod.ts";
 import { MissedStepError } from "../episodes/scene.ts";
-import { Director, requestTransfer } from "../forgetting/director.ts";
+import { Director, idsOf, requestTransfer } from "../forgetting/director.ts";
 import { floorOf } from "../forgetting/loss.ts";
 import { hasSeenReversion } from "../forgetting/repair.ts";
 import type { Script } from "../forgetting/script.ts";
 import { between, happens, pick, shuffled } from "../run/random_draws.ts";
 import { check } from "../run/violation.ts";
 import type { Host } from "../world/host.ts";
+import { linksBetween } from "../world/links.ts";
 import type { WholeCluster } from "./world/whole_cluster.ts";
 
 /** Every node has sent a health report after this time. */
@@ -67,7 +68,7 @@ export class LostSpaces {
     }
     director.switchOn([victim]);
     if (isReported) yield* this.await("a peer reports the copy", () => this.hasEvidence());
-    if (happens(random, 0.6)) yield* this.cutPowerWhileLearning();
+    if (happens(random, 0.8)) yield* this.cutPowerWhileLearning();
     yield* this.checkRecovery();
   }
 
@@ -158,15 +159,22 @@ export class LostSpaces {
     const { random } = director;
     const { incarnations } = victim;
     const hasFailed = (): boolean => victim.incarnations > incarnations || !victim.isUp;
-    const cutPower = (): void => void (hasFailed() || director.switchOff(cluster.hosts));
-    // Either at one of the victim's writes, or just after the refill of `default`.
-    if (happens(random, 0.5)) victim.powerCutProbability = pick(random, [0.05, 0.2, 0.5]);
+    const cutPower = (): void => {
+      if (!hasFailed()) director.switchOff(cluster.hosts);
+    };
+    // Either at one of the victim's writes, or after the refill of `default`, when the victim can confirm nothing more.
+    const isAtWrite = happens(random, 0.5);
+    if (isAtWrite) victim.powerCutProbability = pick(random, [0.02, 0.05, 0.2]);
+    const heals: (() => void)[] = [];
     const stop = victim.node?.onChange(() => {
-      if (victim.node?.catchUpOf(0) === "current" && victim.node.view(0).ready)
-        cluster.timeline.after(between(random, 0, director.roundMs), cutPower);
+      if (isAtWrite || heals.length > 0 || victim.node?.catchUpOf(0) !== "current" || !victim.node.view(0).ready)
+        return;
+      heals.push(cluster.network.cuts.add(linksBetween([victim.id], idsOf(this.peers))));
+      cluster.timeline.after(between(random, 0, 3 * director.roundMs), cutPower);
     });
     yield* this.replaceLeadersUntil(() => hasFailed() || this.hasLearned());
     stop?.();
+    for (const heal of heals) heal();
     victim.powerCutProbability = 0;
     mark("floor: power fails while missing spaces are found");
     // The victim's own spaces would elect it before the directory can tell it anything.
