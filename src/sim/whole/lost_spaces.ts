@@ -162,13 +162,16 @@ export class LostSpaces {
     const cutPower = (): void => {
       if (!hasFailed()) director.switchOff(cluster.hosts);
     };
-    // Either at one of the victim's writes, or after the refill of `default`, when the victim can confirm nothing more.
-    const isAtWrite = happens(random, 0.5);
-    if (isAtWrite) victim.powerCutProbability = pick(random, [0.02, 0.05, 0.2]);
+    const moment = pick(random, ["any write", "missing space opens", "default is refilled"] as const);
+    if (moment === "any write") victim.powerCutProbability = pick(random, [0.02, 0.05, 0.2]);
     const heals: (() => void)[] = [];
-    const stop = victim.node?.onChange(() => {
-      if (isAtWrite || heals.length > 0 || victim.node?.catchUpOf(0) !== "current" || !victim.node.view(0).ready)
-        return;
+    const { node } = victim;
+    const stored = node?.hostedGroups ?? [];
+    const stop = node?.onChange((group) => {
+      if (moment === "missing space opens" && !stored.includes(group)) victim.powerCutProbability = Infinity;
+      const isRefilled = node.catchUpOf(0) === "current" && node.view(0).ready;
+      if (moment !== "default is refilled" || !isRefilled || heals.length > 0) return;
+      // The victim cannot confirm its directory any more.
       heals.push(cluster.network.cuts.add(linksBetween([victim.id], idsOf(this.peers))));
       cluster.timeline.after(between(random, 0, 3 * director.roundMs), cutPower);
     });
