@@ -22,12 +22,17 @@ export function spaceFindings({
     ({ bytes, quota_bytes: quota }) => quota !== null && (bytes ?? 0) >= quotaWarningShare * quota,
   );
   const moving = spaces.flatMap((space) => movingFinding(space, leader?.members.voters ?? []));
-  const stalledVoterOf = (name: string): number | undefined =>
-    spaces.find((space) => space.name === name)?.voters.find((id) => stallOf(id, reports) !== null);
+  const isWaiting = (id: number): boolean =>
+    view.alarms.some(({ node, cause }) => node === id && cause === "log_incomplete");
+  const causeOf = (name: string): string => {
+    const voters = spaces.find((space) => space.name === name)?.voters ?? [];
+    const stalled = voters.find((id) => stallOf(id, reports) !== null);
+    if (stalled !== undefined) return `too few voters work, and the disk of node ${stalled} is stalled`;
+    const waiting = voters.find(isWaiting);
+    return waiting === undefined ? "too few voters can reach each other" : `node ${waiting} may have lost writes`;
+  };
   return [
-    ...[...Map.groupBy(view.unavailable_spaces, stalledVoterOf)].map(([stalled, names]) =>
-      unavailableFinding(names, stalled),
-    ),
+    ...[...Map.groupBy(view.unavailable_spaces, causeOf)].map(([cause, names]) => unavailableFinding(names, cause)),
     ...moving,
     ...unmovedSpacesOf(reports).map((unmoved): Finding => {
       const command = proa`space set ${unmoved.names[0] ?? "NAME"} --voters IDS`;
@@ -48,11 +53,7 @@ function movingFinding(space: SpaceReport, clusterVoters: readonly number[]): re
   ];
 }
 
-function unavailableFinding(names: readonly string[], stalledVoter: number | undefined): Finding {
-  const cause =
-    stalledVoter === undefined
-      ? "too few voters can reach each other"
-      : `too few voters work, and the disk of node ${stalledVoter} is stalled`;
+function unavailableFinding(names: readonly string[], cause: string): Finding {
   const command = proa`cluster status --space ${names[0] ?? "NAME"}`;
   return { ...common, check: "spaces", severity: "critical", message: `${unavailableText(names)}: ${cause}`, command };
 }
