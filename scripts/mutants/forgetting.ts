@@ -115,11 +115,14 @@ export const forgettingMutants: readonly Mutant[] = [
 `,
     replace: "",
   }),
-  mutant("forgetting: a later write cancels the sync of a vote", {
-    file: notedLog,
-    find: "this.isSyncDue ||=",
-    replace: "this.isSyncDue =",
-  }),
+  {
+    ...mutant("forgetting: a later write cancels the sync of a vote", {
+      file: notedLog,
+      find: "this.isSyncDue ||=",
+      replace: "this.isSyncDue =",
+    }),
+    faults: ["spaces", "transfers", "slow-disk"],
+  },
   lostEnd("note of a partner is not synced", {
     file: notedLog,
     find: "      written.partner !== note.partner ||\n",
@@ -180,6 +183,14 @@ export const forgettingMutants: readonly Mutant[] = [
       replace: "({ isRecovered }) => !isRecovered)",
     }),
     scenario: { file: "test/server/health/monitor_test.ts", title: "also after the refill" },
+  },
+  {
+    ...mutant("forgetting: a repair ignores what the peers have seen", {
+      file: "src/recovery/repair.ts",
+      find: ", ...commits.map(({ index }) => index)",
+      replace: "",
+    }),
+    scenario: { file: "test/long/old_copy_test.ts", title: "a repair of an old copy distrusts" },
   },
   repair("repair keeps a log without a floor", {
     file: repairPlan,

@@ -202,6 +202,10 @@ export const status = z.object({
     })
     .optional()
     .describe("the node may have lost acknowledged writes, and does not vote until a leader has refilled it"),
+  seen_commits: z
+    .array(z.object({ node: z.int(), index: number }))
+    .optional()
+    .describe("the last committed entry that each other node has reported to be on its disk; a repair compares it"),
   health: z
     .object({
       alarms: z.array(

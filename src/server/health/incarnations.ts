@@ -1,6 +1,6 @@
 /** Tracks the processes that run on one peer's data directory, to detect an old copy or a second copy of it. */
 import { skippedBoots } from "../../lib/alarms.ts";
-import type { GroupId, Millis } from "../../raft/mod.ts";
+import type { GroupId, Index, Millis } from "../../raft/mod.ts";
 import type { Incarnation, LogExtent } from "./report.ts";
 
 /** A late message from a stopped process causes two switches after the restart. More than that takes two processes. */
@@ -59,12 +59,23 @@ export class Incarnations {
     return [...(this.seen.at(-1)?.truncatedLogs.values() ?? [])];
   }
 
+  /** The last committed entry of the group that any process has had on disk since the last repair. */
+  committedIndexOf(group: GroupId): Index {
+    return this.committedAmong(this.seen, group);
+  }
+
+  /** A repair has compared the logs with {@link committedIndexOf}, and an accepted loss has given the entries up. */
+  private committedAmong(processes: readonly ProcessRecord[], group: GroupId): Index {
+    const latestBoot = this.seen.at(-1)?.boot ?? 0;
+    const sinceRepair = processes.filter(({ boot }) => latestBoot - boot < skippedBoots);
+    return Math.max(0, ...sinceRepair.map(({ logs }) => logs.get(group)?.[2] ?? 0));
+  }
+
   private compareLogs(latest: ProcessRecord, logs: readonly LogExtent[]): void {
-    // A repair accepts the loss in spaces that no other node can restore.
-    const sinceRepair = this.predecessors.filter(({ boot }) => latest.boot - boot < skippedBoots);
+    const { predecessors } = this;
     for (const extent of logs) {
       const [group, startIndex, durableIndex] = extent;
-      const previouslyCommitted = Math.max(0, ...sinceRepair.map((seen) => seen.logs.get(group)?.[2] ?? 0));
+      const previouslyCommitted = this.committedAmong(predecessors, group);
       latest.logs.set(group, extent);
       if (startIndex < previouslyCommitted)
         latest.truncatedLogs.set(group, { group, isRecovered: durableIndex >= previouslyCommitted });

@@ -160,6 +160,14 @@ export class HealthMonitor implements NodeHealth {
     return Math.max(0, ...this.policies.values());
   }
 
+  seenCommits(group: GroupId): ReturnType<NodeHealth["seenCommits"]> {
+    const seen = [...this.peers].map(([node, { incarnations }]) => ({
+      node,
+      index: incarnations.committedIndexOf(group),
+    }));
+    return seen.filter(({ node, index }) => index > 0 && this.isPeer(node));
+  }
+
   onApplied(group: GroupId, { index, payload }: Entry): void {
     if (index % sampleEveryEntries === 0) this.unsent.push(this.sample(group));
     if (this.node.records !== this.records) this.update();

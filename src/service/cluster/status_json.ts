@@ -27,7 +27,9 @@ export function spaceStatus(sources: StatusSources): Json<"status"> {
   // The store of another space knows only the level that its image format needs.
   const level = { ...full.level, agreed: node.view(groupZero).level };
   const status = { ...full, level, time, policy_revision: access.rules.revision, storage: node.health.storage() };
-  if (access.freshness.hasCaughtUp(group)) return { ...status, ...node.health.notes() };
+  const seen = node.health.seenCommits(group);
+  if (access.freshness.hasCaughtUp(group))
+    return { ...status, ...node.health.notes(), ...(seen.length > 0 && { seen_commits: seen }) };
   // The fingerprint of the cluster key is a credential, and the policy that protects it may not be applied yet.
   const transport = node.catchUpOf(groupZero) === "behind" ? { ...status.transport, key: null } : status.transport;
   return { ...status, revision: 0, key_count: 0, state_hash: "", transport, catching_up: true };

@@ -38,6 +38,8 @@ export interface NodeHealth {
   storage(): Json<"status">["storage"];
   /** The highest revision of the access policy that a reachable peer enforces. */
   reportedPolicyRevision(): number;
+  /** For each peer, the last committed entry of the group that it has reported to be on its disk. */
+  seenCommits(group: GroupId): NonNullable<Json<"status">["seen_commits"]>;
   /** Called after each entry has been applied completely. */
   onApplied(group: GroupId, entry: Entry): void;
   /** Called after a group has released its state, to load a snapshot. `memory` is what that state took. */
@@ -65,6 +67,7 @@ export const noopHealth: NodeHealth = {
   stalledMs: () => 0,
   storage: () => undefined,
   reportedPolicyRevision: () => 0,
+  seenCommits: () => [],
   onApplied: () => undefined,
   onReleased: () => undefined,
   onWork: () => Infinity,
