@@ -43,8 +43,8 @@ export const forgettingMutants: readonly Mutant[] = [
   }),
   lostEnd("floor ends with a restart", {
     file: notedLog,
-    find: "floor = before.floor } = write;",
-    replace: "floor = null } = write;",
+    find: "floor: next = before.floor } = write;",
+    replace: "floor: next = null } = write;",
   }),
   lostEnd("no floor for the other spaces", {
     file: forgetting,

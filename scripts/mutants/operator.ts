@@ -19,7 +19,7 @@ export const operatorMutants: readonly Mutant[] = [
   edge(
     "a sole voter starts without its write-ahead log",
     1,
-    { file: "src/storage/start_check.ts", find: "this.rejectOutdatedLog(verified);", replace: "" },
+    { file: "src/storage/start_check.ts", find: "if (isRefused && ", replace: "if (false && " },
     { file: "src/driver/rescue_snapshot.ts", find: "if (index <= lastIndex) break;", replace: "break;" },
   ),
   edge("log verify rejects the vote for an added member", 13, {

@@ -50,7 +50,7 @@ const stalled = { health: { stalled_disks: [{ node: 3, stalled_ms: 9000 }] } };
 
 test("a stalled disk is named as the cause for the spaces in which its node votes", () => {
   const spaces = [space("pair", { voters: [2, 3], leader: null }), space("other", { voters: [1, 2], leader: null })];
-  const view = { unavailable_spaces: ["pair", "other"] };
+  const view = { unavailable_spaces: ["pair", "other"], alarms: [] };
   expect(
     spaceFindings({ spaces, view, leader: { ...leader, ...stalled }, reports: [stalled] }).map(
       ({ message }) => message,
