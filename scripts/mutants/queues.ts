@@ -106,8 +106,8 @@ export const queueMutants: readonly Mutant[] = [
   }),
   wholeMutant("queue: a cancelled call of etcd keeps its key", {
     file: "src/protocols/etcd/contenders.ts",
-    find: "await leave(context, waiter, query);",
-    replace: "void leave;",
+    find: "await unlessUnavailable(departure.begin(own, { isCancelled }));",
+    replace: "void isCancelled;",
   }),
   wholeMutant("queue: a range of etcd ignores its highest create revision", {
     file: "src/protocols/etcd/range_selection.ts",
