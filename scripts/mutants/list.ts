@@ -23,6 +23,7 @@ import { periodMutants } from "./periods.ts";
 import { queueMutants } from "./queues.ts";
 import { readMutants } from "./reads.ts";
 import { regressionMutants } from "./regressions.ts";
+import { removalMutants } from "./removals.ts";
 import { repairMutants } from "./repair.ts";
 import { replicationMutants } from "./replication.ts";
 import { restartMutants } from "./restarts.ts";
@@ -63,6 +64,7 @@ export const mutants: readonly Mutant[] = [
   ...usersMutants,
   ...certificateMutants,
   ...groupsMutants,
+  ...removalMutants,
   ...spareMutants,
   ...historyMutants,
   ...annotationMutants,

@@ -78,6 +78,7 @@ const faultModes = {
   rotations: "whole", // afterwards, a cluster with its own CA revokes certificates and that CA, and old credentials try to get in
   spares: "whole", // afterwards, a cluster with spares loses hosts for long enough that they are replaced
   "old-copies": "whole", // afterwards, a node in the only quorum of a write returns with an old copy of its disk
+  removals: "whole", // afterwards, a space is removed and created again while its voters are cut off or crash
 } as const;
 
 export type FaultName = keyof typeof faultModes;

@@ -131,6 +131,7 @@ export function wholeFaults(
     spares: () => undefined,
     strandings: () => undefined,
     "old-copies": () => undefined,
+    removals: () => undefined,
     levels: () => undefined,
   };
 }

@@ -32,6 +32,7 @@ const frequencies: Partial<Record<FaultName, Frequency>> = {
   levels: { period: 7 },
   strandings: { period: 5 },
   "old-copies": { period: 4 },
+  removals: { period: 9 },
 };
 
 export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {

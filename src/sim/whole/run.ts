@@ -26,6 +26,7 @@ import { rotationPlanOf, Rotations } from "./certificates/rotations.ts";
 import { HostLosses, sparePlanOf } from "./spares/host_losses.ts";
 import { SpareCluster } from "./spares/spare_cluster.ts";
 import { oldCopyPlanOf, restoreOldCopy } from "./old_copies.ts";
+import { removalPlanOf, Removals } from "./removals.ts";
 import { checkRestore } from "./restore.ts";
 import { strandingPlanOf, strandLeaders } from "./strandings.ts";
 import { upgradeCluster, upgradePlanOf } from "./upgrades.ts";
@@ -80,6 +81,11 @@ export async function runWholeSeed(
     const withOldCopy = new WholeCluster(oldCopyPlanOf(plan), write);
     startChecks(withOldCopy);
     await runAfter(cluster, withOldCopy, "with an old copy", () => restoreOldCopy(withOldCopy));
+  }
+  if (cluster.failure === null && plan.faults.has("removals")) {
+    const withRemovals = new WholeCluster(removalPlanOf(plan), write);
+    startChecks(withRemovals);
+    await runAfter(cluster, withRemovals, "with a reused name", () => new Removals(withRemovals).run());
   }
   if (cluster.failure === null && plan.faults.has("levels")) {
     const upgraded = new WholeCluster(upgradePlanOf(plan), write);

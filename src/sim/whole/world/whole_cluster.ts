@@ -40,6 +40,7 @@ const harmlessFaults: readonly FaultName[] = [
   "spares",
   "strandings",
   "old-copies",
+  "removals",
   "levels",
 ];
 
