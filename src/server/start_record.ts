@@ -41,7 +41,9 @@ export function updateStartRecord(
 ): void {
   const file = readSecurityFile(data, (json) => json);
   if (!isRecord(file?.["start"])) return;
-  const text = `${JSON.stringify({ ...file, start: { ...file["start"], ...change } }, null, 2)}\n`;
+  // The fields get the order of the next start, which then finds the same bytes and needs no write.
+  const others = Object.entries(file["start"]).filter(([name]) => !(name in change) && name !== "checksum");
+  const text = `${JSON.stringify({ ...file, start: { ...Object.fromEntries(others), ...change } }, null, 2)}\n`;
   writeSecurityFile(data, "checksum" in file["start"] ? withChecksum(text) : text);
 }
 
