@@ -3,7 +3,10 @@ import { expect, test } from "bun:test";
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AcceptedLoss } from "../../src/recovery/accept_loss.ts";
+import { readStartRecord } from "../../src/server/start_record.ts";
+import { supportedLevel } from "../../src/wire/mod.ts";
 import { type EmbeddedCluster, withEmbedded } from "../cluster/embedded_cluster.ts";
+import { proaBinary } from "../helpers/binary.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 import { runSql } from "../storage/sqlite_world.ts";
@@ -262,6 +265,22 @@ test("only a second run gives up the writes of a node that responded to the firs
     await cluster.exits(0, "node repair --data n3");
     await cluster.restart(3);
     expect((await cluster.client("team", [3]).get("k"))?.text).toBe("later");
+  }));
+
+test("the executable records the feature level outside the log, and accepts a loss while no member responds", () =>
+  withEmbedded({ flags, programs: { 2: [proaBinary()] } }, async (cluster) => {
+    await until("the level is recorded", () => readStartRecord(cluster.data(2))?.level === supportedLevel);
+    await cluster.restart(2);
+    await cluster.client("default", [2]).put("k", acknowledged);
+    await cluster.caughtUp();
+    await cluster.kill(2, "SIGKILL");
+    for (const id of [1, 3]) await cluster.kill(id);
+    rmSync(join(cluster.data(2), "raft.db-wal"));
+    expect(await cluster.host.ok("proa node repair --accept-loss --data n2 --yes")).toContain(
+      "nodes 1 and 3 do not respond",
+    );
+    for (const id of cluster.ids) cluster.start(id);
+    expect((await cluster.client("default", [2]).get("k"))?.text).toBe(acknowledged);
   }));
 
 test("--accept-loss refuses while a member runs that denies its status", () =>

@@ -24,6 +24,12 @@ test.each([
   }),
 );
 
+test("a cluster of 0.7.0 cannot accept a loss, because its revisions would repeat", () =>
+  withStoppedSample({ file: lost, name: "lost", directories: ["w1", "w2", "w3"] }, async (cluster) => {
+    const refusal = await cluster.exits(3, `node repair --accept-loss --data ${cluster.data(2)} --yes`);
+    expect(refusal).toMatch(/feature level 10[^]*node recover/);
+  }));
+
 test("a sole voter of 0.7.0 that has lost a write starts only after the loss is accepted", () =>
   withStoppedSample({ file: lost, name: "single", directories: ["single"] }, async (cluster) => {
     const start = `proa node start --id 1 --servers ${cluster.servers} --cluster single --data single`;

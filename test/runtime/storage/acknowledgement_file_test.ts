@@ -26,6 +26,16 @@ const waiting = { hardState: { term: 3, vote: 1 }, last: { index: 9, term: 2 }, 
 const sample =
   "QAgAAAAAAAA/8AAAAAAAAEAiAAAAAAAAQAAAAAAAAABAAAAAAAAAAEAQAAAAAAAAP/AAAAAAAABAJgAAAAAAAH/wAAAAAAAAQCgAAAAAAABAyByAAAAAAMlEefI=";
 
+test("the epoch of an accepted loss takes the place of the flag of a floor", () =>
+  inTempDirectory((directory) => {
+    const accepted = { ...waiting, floor: { ...waiting.floor, term: 2, epoch: 2e15 } };
+    const file = new AcknowledgementFile(directory, "owner");
+    file.write(0, accepted);
+    file.close();
+    expect(readAcknowledgement(directory, "owner", 0)).toEqual(accepted);
+    expect(readFileSync(join(directory, acknowledgementFile)).readDoubleBE(48)).toBe(2e15);
+  }));
+
 test("each group has one slot, and a corrupt or foreign slot is no note", () =>
   inTempDirectory(async (directory) => {
     const path = join(directory, acknowledgementFile);
