@@ -249,6 +249,14 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   G3: { tests: ["test/store/groups/groups_test.ts", "test/raft/rules_quiescence_test.ts"] },
   G4: { tests: ["test/store/groups/groups_test.ts"] },
   G5: { tests: ["test/store/groups/groups_test.ts"], mutants: ["node is removed before its spaces have moved"] },
+  G7: {
+    tests: ["test/store/groups/founding_test.ts"],
+    mutants: [
+      "founding: write is accepted before the record",
+      "founding: voter is promoted before its record",
+      "founding: directory is not confirmed",
+    ],
+  },
   T1: { tests: ["test/raft/rules_transfer_test.ts"], mutants: ["transfer goes on proposing"] },
   T2: { tests: ["test/raft/rules_transfer_test.ts"] },
   T3: { tests: ["test/raft/rules_members_test.ts", "test/raft/rules_transfer_test.ts"] },

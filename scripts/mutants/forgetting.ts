@@ -171,8 +171,8 @@ export const forgettingMutants: readonly Mutant[] = [
   {
     ...mutant("forgetting: no floor for a space that an old copy lacks", {
       file: "src/store/groups/hosted_groups.ts",
-      find: "for (const space of unnoted) this.raiseFloor(space.id, unknownFloor);",
-      replace: "",
+      find: "committedMembership.voters, hasEvidence }",
+      replace: "committedMembership.voters, hasEvidence: false }",
     }),
     scenario: { file: "test/store/groups/groups_test.ts", title: "a founder elects no leader of that space" },
   },

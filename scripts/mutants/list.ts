@@ -40,6 +40,7 @@ import { wholeNodeMutants } from "./whole_nodes.ts";
 import { routingMutants } from "./routing.ts";
 import { applyMutants } from "./applies.ts";
 import { libraryWriteMutants } from "./library_writes.ts";
+import { foundingMutants } from "./founding.ts";
 import { memoryMutants } from "./memory.ts";
 
 export const mutants: readonly Mutant[] = [
@@ -51,6 +52,7 @@ export const mutants: readonly Mutant[] = [
   ...snapshotsMutants,
   ...repairMutants,
   ...forgettingMutants,
+  ...foundingMutants,
   ...valueMutants,
   ...segmentMutants,
   ...offlineMutants,
