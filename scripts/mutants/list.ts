@@ -8,6 +8,7 @@ import { datagramsMutants } from "./datagrams.ts";
 import { departureMutants } from "./departures.ts";
 import { diskMutants } from "./disk.ts";
 import { electionsMutants } from "./elections.ts";
+import { epochMutants } from "./epochs.ts";
 import { episodeMutants } from "./episodes.ts";
 import { forgettingMutants } from "./forgetting.ts";
 import { groupsMutants } from "./groups.ts";
@@ -65,6 +66,7 @@ export const mutants: readonly Mutant[] = [
   ...transactionsMutants,
   ...usersMutants,
   ...certificateMutants,
+  ...epochMutants,
   ...groupsMutants,
   ...removalMutants,
   ...spareMutants,
