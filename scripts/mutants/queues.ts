@@ -1,5 +1,5 @@
 /** Bugs in the queues of locks: the order of creation, the polls for a turn, and the calls of etcd that wait. */
-import { type Mutant, mutant, wholeMutant } from "./mutant.ts";
+import { type Edit, type Mutant, mutant, wholeMutant } from "./mutant.ts";
 
 const order = "src/store/creation_order.ts";
 const search = "src/store/creation_search.ts";
@@ -23,7 +23,7 @@ export const queueMutants: readonly Mutant[] = [
     find: "if (change.isDelete) this.creations.delete(change.creation);\n      else ",
     replace: "if (!change.isDelete) ",
   }),
-  mutant("queue: a cached order misses compacted changes", {
+  orderMutant("queue: a cached order misses compacted changes", {
     file: order,
     find: "order.isCompacted || ",
     replace: "",
@@ -43,32 +43,32 @@ export const queueMutants: readonly Mutant[] = [
     find: "sign * (created - other.created) >= 0",
     replace: "sign * (created - other.created) > 0",
   }),
-  mutant("queue order: its bounds do not count as memory", {
+  orderMutant("queue order: its bounds do not count as memory", {
     file: order,
     find: "orderBytes.fixed + boundsBytes +",
     replace: "orderBytes.fixed +",
   }),
-  mutant("queue order: the cache counts nothing", {
+  orderMutant("queue order: the cache counts nothing", {
     file: cache,
     find: "this.uses.set(order, { bytes, at });\n    this.bytes += bytes;",
     replace: "this.uses.set(order, { bytes: 0, at });",
   }),
-  mutant("queue order: the cache exceeds its limit", {
+  orderMutant("queue order: the cache exceeds its limit", {
     file: cache,
     find: "if (this.bytes > othersBytesMax) {",
     replace: "if (false) {",
   }),
-  mutant("queue order: is built in one step", {
+  orderMutant("queue order: is built in one step", {
     file: order,
     find: "if (!budget.spendAndCheck(1 + versions.takeSkipped())) return true;",
     replace: "if (budget.spendAndCheck(1 + versions.takeSkipped()) || true) return true;",
   }),
-  mutant("queue order: is updated in one step", {
+  orderMutant("queue order: is updated in one step", {
     file: order,
     find: "if (budget.isSpent) return false;",
     replace: "",
   }),
-  mutant("queue order: a range without one is scanned in one step", {
+  orderMutant("queue order: a range without one is scanned in one step", {
     file: search,
     find: "if (!budget.spendAndCheck(1 + versions.takeSkipped())) return true;",
     replace: "if (budget.spendAndCheck(1 + versions.takeSkipped()) || true) return true;",
@@ -120,3 +120,8 @@ export const queueMutants: readonly Mutant[] = [
     replace: "revisionBefore(result)",
   }),
 ];
+
+/** Few other runs have a range that is long enough for an order. */
+function orderMutant(name: string, edit: Edit): Mutant {
+  return { ...mutant(name, edit), faults: ["queue-orders"] };
+}

@@ -12,6 +12,7 @@ import { startClients } from "../workload/clients.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { comeBack, returnAfterCompaction } from "./comeback.ts";
 import { loseValues } from "./lost_values.ts";
+import { forQueueOrders, readByCreation } from "./queue_orders.ts";
 import { repairEntry, scrubSpaces } from "./repairs.ts";
 import { MissedStepError, Scene } from "./scene.ts";
 
@@ -29,6 +30,7 @@ const episodes: Readonly<Record<EpisodeName, Episode>> = {
   },
   "entry-rot": { changes: forCorruption, play: repairEntry },
   "space-rot": { changes: forCorruption, play: scrubSpaces },
+  "queue-orders": { changes: forQueueOrders, play: readByCreation },
   "lost-values": { changes: forCorruption, play: loseValues },
   "lost-ends": { changes: forForgetting, play: ({ cluster }) => runScript(cluster, loseEnd(cluster)) },
   repairs: { changes: forRepairs, play: ({ cluster }) => runScript(cluster, playRepair(cluster)) },

@@ -134,6 +134,7 @@ const frequencies: Partial<Record<FaultName, Frequency>> = {
   "accepted-losses": { period: 5 },
   "deposed-leaders": { period: 17 },
   comebacks: { period: 5 },
+  "queue-orders": { period: 6 },
   "entry-rot": { period: 7 },
   "space-rot": { period: 9 },
   "lost-values": { period: 11 },

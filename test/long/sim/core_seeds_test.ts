@@ -39,6 +39,7 @@ const episodeMarks = {
   "space-rot": "scrub: repair in a later space",
   "lost-values": "repair: entry waits for a peer",
   "lost-ends": "floor: node waits",
+  "queue-orders": "store: queue ordered in slices",
 };
 
 for (const [fault, mark] of Object.entries(episodeMarks))
