@@ -106,6 +106,8 @@ test(
     await a.start(restart);
     expect(a.log).toContain("--snapshot-entries 777");
     expect(await a.ok("proa get key")).toBe("value");
-    await a.ok("for file in security.json pki/ca.crt pki/member.json; do cmp data/$file intact/$file || exit; done");
+    await a.ok("for file in pki/ca.crt pki/member.json; do cmp data/$file intact/$file || exit; done");
+    // The first start was embedded, and recorded no level.
+    await a.ok("diff -I level -I checksum data/security.json intact/security.json");
   }),
 );
