@@ -39,6 +39,7 @@ const episodeMarks = {
   "space-rot": "scrub: repair in a later space",
   "lost-values": "repair: entry waits for a peer",
   "lost-ends": "floor: node waits",
+  "deposed-leaders": "floor: beside a deposed leader",
   "queue-orders": "store: queue ordered in slices",
 };
 
@@ -51,6 +52,15 @@ for (const [fault, mark] of Object.entries(episodeMarks))
     }
     expect(reached).toBeGreaterThan(2);
   });
+
+test("the episodes of accepted losses keep the logs of voters and learners, and give writes up", async () => {
+  const missing = new Set(["loss: another log is kept", "loss: a learner leads", "loss: writes are given up"]);
+  for (let seed = 1; seed <= 20 && missing.size > 0; seed++) {
+    const { marks } = await child.run({ seed, faults: ["accepted-losses"], nodes: 1, clients: 0, faultsMs: 1 });
+    for (const mark of marks) missing.delete(mark);
+  }
+  expect([...missing]).toEqual([]);
+});
 
 test("the episodes of repairs give floors to kept logs and to copies from a second voter", async () => {
   const missing = new Set(["floor: of a kept log", "floor: of the second voter's copy"]);
