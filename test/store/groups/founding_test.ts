@@ -168,3 +168,12 @@ test("all founders begin a successor in its epoch", () =>
     expect(Math.min(...terms)).toBe(firstTerm);
     await until(() => cluster.nodes.every(({ node }) => node.view(group).revision === firstTerm + 1));
   }));
+
+test("below the level of epochs, no space is created once a space has been removed", () =>
+  inVirtualTime({ level: floorLevel }, async (scene) => {
+    const { request, ok } = apiOf(scene);
+    for (const name of ["kept", "gone"]) await ok("POST", "spaces", { name });
+    await ok("DELETE", "spaces/gone?force=true");
+    expect((await request("POST", "spaces", { name: "other" })).text).toMatch(/UPGRADE_NEEDED.*proa cluster upgrade/);
+    expect((await request("POST", "spaces", { name: "kept" })).text).toContain("ALREADY_EXISTS");
+  }));
