@@ -333,3 +333,22 @@ test("a repaired old copy does not lead the space of which it was the only voter
     expect(await valueIn(cluster, "team")).toBe(acknowledged);
     await cluster.alarmsAre(1, []);
   }));
+
+test("a repaired copy from before a space waits in that space, until its loss is accepted", () =>
+  withEmbedded({ flags }, async (cluster) => {
+    await cluster.client().put("k", "formed");
+    await cluster.kill(3);
+    await cluster.host.ok("cp -a n3 copy");
+    cluster.start(3);
+    await cluster.exits(0, "space create solo --voters 3");
+    await cluster.client("solo").put("k", acknowledged);
+    await cluster.kill(3);
+    await cluster.host.ok("rm -r n3 && mv copy n3");
+    expect(JSON.parse((await cluster.proa("node repair --data n3 --json")).stdout).waiting).toEqual(["solo"]);
+    cluster.start(3);
+    await waitsFor(cluster, 3, "has no other voter that could refill it");
+    await cluster.kill(3);
+    expect(await cluster.exits(0, "node repair --accept-loss --data n3 --yes")).toContain("space solo");
+    cluster.start(3);
+    expect((await cluster.client("solo").put("k", "later")).revision).toBeGreaterThan(1e15);
+  }));
