@@ -26,7 +26,7 @@ export function readByCreation(scene: Scene): void {
   const requester = new Requester(cluster, watched, clientNumber);
   const generator = new RequestGenerator(cluster.plan, random, clientNumber);
   let pending = 0;
-  const call = { host, onEnd: () => void pending--, onResponse: () => undefined };
+  const call = { host, onEnd: () => pending--, onResponse: () => undefined };
   const write = (command: Command): void => {
     pending++;
     requester.write([generator.withValues(command, () => watched.history.newValueId())], call);
