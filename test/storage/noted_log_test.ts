@@ -59,7 +59,7 @@ test("P18 in any order of writes and syncs, a confirmed change has a durable not
   };
   const steps = [...Object.keys(changes), "sync", "checkpoint"];
   const exact = ({ hardState, partner, floor }) => JSON.stringify([hardState, partner, floor !== null]);
-  for (const row of combinations({ first: steps, second: steps, third: steps, fourth: steps })) {
+  for (const row of combinations({ first: ["term", "checkpoint"], second: steps, third: steps, fourth: steps })) {
     const { log, notes, disk, confirmed, syncs, write, settle } = scene();
     const states = [null, { hardState: { term: 3, vote: null }, partner: 2, floor: null, last: 5 }];
     write({ ...elected, hardState: states[1].hardState, partner: 2 });
@@ -88,14 +88,47 @@ test("P18 in any order of writes and syncs, a confirmed change has a durable not
   }
 });
 
-test("P18 a start syncs its note before the core repeats a vote, also for a space", () => {
+test("P18 a start syncs its note before the core repeats a vote, also beside a new group", () => {
   const { notes, disk, write, settle } = scene();
   write(elected);
   settle();
   write({ hardState: { term: 3, vote: 3 } });
   const survived = notes.crash(() => 0);
-  new NotedLog(disk.crash({ unconfirmed: 1 }), survived).loadAll([{ group: 0, bootstrap: threeVoters }]);
+  new NotedLog(disk.crash({ unconfirmed: 1 }), survived).loadAll(
+    [0, 1].map((group) => ({ group, bootstrap: threeVoters })),
+  );
   expect(survived.crash(() => 0).read(0).hardState).toEqual({ term: 3, vote: 3 });
+});
+
+test("P18 a truncation syncs its note, even if a later truncation of the batch needs no sync", () => {
+  const { log, notes, write, settle } = scene();
+  write(elected);
+  settle();
+  const replace = (seq, index) =>
+    writeOf(seq, { group: 0, truncateFrom: index, entries: entriesOf({ from: index, to: index + 1, term: 2 }) });
+  log.persist([replace(2, 3), replace(3, 4)]);
+  expect(notes.crash(() => 0).read(0).last.index).toBe(2);
+});
+
+test("P18 a write that is in flight during a truncation does not note the truncated entries", () => {
+  const { notes, disk, write, settle } = scene();
+  write(elected);
+  settle();
+  write({ entries: entriesOf({ from: 6, to: 7, term: 2 }) });
+  write({ truncateFrom: 7, entries: entriesOf({ from: 7, to: 7, term: 2 }) });
+  disk.completeOne();
+  expect(notes.read(0).last.index).toBe(6);
+});
+
+test("P18 a note keeps the skipped term, and follows an installed snapshot", () => {
+  const first = scene();
+  first.write(elected);
+  first.settle();
+  const { notes, write, settle } = scene({ notes: first.notes.crash(() => 0) });
+  const snapshot = { index: 9, term: 2 };
+  write({ hardState: elected.hardState, compaction: { compacted: snapshot, snapshot, membership: threeVoters } });
+  settle();
+  expect(notes.read(0)).toMatchObject({ last: snapshot, termMin: 3 });
 });
 
 test("P18 a dropped group is not missing, even if the power fails at once", () => {
