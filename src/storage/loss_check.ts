@@ -84,7 +84,7 @@ function newerSnapshotsIn(log: StoredLog, soleVoterLogs: readonly VerifiedLog[])
     return own.row.snapshot.index === 0 && index > own.last.index;
   };
   const names = logs.size === 0 ? [] : (orNull(() => namesIn(join(directory, snapshotsDirectory))) ?? []);
-  return names.flatMap((name) => {
+  return names.toSorted().flatMap((name) => {
     const parsed = parseSnapshotName(name);
     const file = parsed && { ...parsed, name };
     return file && isNewer(file) && isIntactSnapshot(directory, name) ? [file] : [];
