@@ -282,6 +282,11 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "test/store/groups/groups_test.ts", title: "a restarted learner finds a leader" },
   ),
   regression(
+    "a learner never asks for a quiescent leader",
+    { file: "src/raft/follower.ts", find: " || mustAskForLeader(state)", replace: "" },
+    { file: "test/store/groups/groups_test.ts", title: "wrongly considered lost" },
+  ),
+  regression(
     "a leader counts an agreement to quiesce from before a restart",
     { file: "src/raft/raft.ts", find: "this.state.busyAt = this.state.now;", replace: "" },
     { file: "test/store/groups/groups_test.ts", title: "restarts after it has agreed to quiesce" },

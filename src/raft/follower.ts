@@ -8,7 +8,7 @@ import { stepInstallSnapshot } from "./install_snapshot.ts";
 import { votersOf } from "./membership.ts";
 import type { AppendEntries, Heartbeat, InstallSnapshot } from "./message.ts";
 import { failReads, sendReadIndex } from "./read_index.ts";
-import { maybeQuiesceFollower } from "./quiescence.ts";
+import { maybeQuiesceFollower, mustAskForLeader } from "./quiescence.ts";
 import { defersCampaign, wakeLeader } from "./repair.ts";
 import type { Follower } from "./roles.ts";
 import type { RaftState } from "./state.ts";
@@ -62,7 +62,7 @@ export function tickFollower(state: RaftState, follower: Follower): void {
   if (state.now >= state.electionDeadline) {
     state.emit({ kind: "election-timeout", facts: { leader: follower.leader, silentMs: state.leaderlessMs } });
     if (state.needsRepair) wakeLeader(state);
-    if (state.floor !== null) probeVoters(state);
+    if (state.floor !== null || mustAskForLeader(state)) probeVoters(state);
     if (state.mayCampaign && follower.receiving === null && !defersCampaign(state))
       campaign(state, { transfer: false });
     else forgetLeader(state, follower);

@@ -77,6 +77,14 @@ export function wake(state: RaftState): void {
   }
 }
 
+/**
+ * Whether a node without a leader must probe the voters, because their leader may be quiescent. The pre-vote of a voter wakes
+ * that leader, but a learner sends none. A learner whose addition is not committed may be no member at all.
+ */
+export function mustAskForLeader({ id, options, committedMembership }: RaftState): boolean {
+  return (options.quiesceAfterMs ?? Infinity) < Infinity && committedMembership.learners.includes(id);
+}
+
 /** The driver considers the leader's node down. A quiescent follower campaigns as if the leader had timed out. */
 export function suspectLeader(state: RaftState): void {
   if (!state.quiescent || state.role.kind !== "follower") return;

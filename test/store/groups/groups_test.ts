@@ -248,6 +248,14 @@ describe("quiescence of idle spaces (rule G3)", () => {
     expectFound();
   });
 
+  test("a learner finds a leader again that it has wrongly considered lost", () => {
+    const { cluster, group, leader, expectFound } = restingWithLearner();
+    cluster.network.block(leader.id, 3);
+    cluster.until(() => cluster.node(3).view(group).leader === null);
+    cluster.network.heal();
+    expectFound();
+  });
+
   test("a learner that restarts after it has agreed to quiesce finds the leader", () => {
     const { cluster, group, leader, expectFound } = restingWithLearner();
     cluster.putIn(group, "key", "value");
