@@ -286,11 +286,6 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "src/raft/follower.ts", find: " || mustAskForLeader(state)", replace: "" },
     { file: "test/store/groups/groups_test.ts", title: "wrongly considered lost" },
   ),
-  regression(
-    "a leader counts an agreement to quiesce from before a restart",
-    { file: "src/raft/raft.ts", find: "this.state.busyAt = this.state.now;", replace: "" },
-    { file: "test/store/groups/groups_test.ts", title: "restarts after it has agreed to quiesce" },
-  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

@@ -341,10 +341,9 @@ export class Raft {
     this.advance(now);
   }
 
-  /** Ends quiescence, or withdraws its proposal, because the group may have work. */
+  /** Wakes this node if it is quiescent, because its group may have work. */
   wake(now: Millis): void {
     this.advance(now);
-    this.state.busyAt = this.state.now;
     wake(this.state);
   }
 

@@ -29,7 +29,7 @@ export class QuiescentGroups {
   /**
    * Wakes a group that has quiesced against the node's heartbeats, which report each change only once. A delayed heartbeat
    * can quiesce a follower after its leader was lost. A leader gives up on a member that does not respond, although the node
-   * of that member may run, and be reachable or ready a moment later. A learner would never ask for that leader.
+   * of that member may run, and be reachable or ready a moment later. A member without a replica cannot ask for that leader.
    */
   wakeIfMistaken(hosted: HostedGroup): void {
     const { clock, wake, isLost } = this.ports;
@@ -44,13 +44,13 @@ export class QuiescentGroups {
     wake(hosted);
   }
 
-  /** The peer may lack entries of the groups that this node leads, and may have forgotten its agreement to quiesce. */
+  /** The peer may be missing entries of the groups that this node leads. */
   onPeerReturned(peer: NodeId): void {
     const { clock, groups, wake } = this.ports;
     for (const hosted of groups.all) {
       const { raft } = hosted.group;
-      const { role } = raft.view;
-      if (role.kind !== "leader" || !role.progress.has(peer)) continue;
+      const { role, quiescent } = raft.view;
+      if (!quiescent || role.kind !== "leader" || !role.progress.has(peer)) continue;
       raft.wake(clock.now());
       wake(hosted);
     }

@@ -243,8 +243,10 @@ describe("quiescence of idle spaces (rule G3)", () => {
     expect(leader.inspect(group).quiescent).toBe(true);
     cluster.network.block(leader.id, 3);
     cluster.start(3);
-    cluster.advance(3 * cluster.limits.quiesceAfterMs);
+    cluster.advance(2 * cluster.limits.quiesceAfterMs);
     cluster.network.heal();
+    cluster.advance(cluster.limits.quiesceAfterMs); // less than an election timeout, after which the learner would ask
+    expect(cluster.node(3).view(group).leader).toBe(leader.id);
     expectFound();
   });
 
