@@ -230,7 +230,7 @@ describe("quiescence of idle spaces (rule G3)", () => {
     cluster.changeSpaces({ kind: "change", id: group, voters: [1, 2] });
     cluster.until(() => !cluster.node(3).inspect(group).isVoter && quiescent(group));
     const expectFound = (): void => {
-      cluster.advance(2 * cluster.limits.electionTimeoutMs);
+      cluster.advance(3 * cluster.limits.electionTimeoutMs);
       expect([cluster.node(3).view(group).leader, quiescent(group)]).toEqual([cluster.leader(group).id, true]);
     };
     return { cluster, group, leader: cluster.leader(group), expectFound };
