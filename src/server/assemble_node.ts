@@ -9,6 +9,7 @@ import { Node, type NodeConfig, type NodePorts, type NodeService } from "../stor
 import type { ValueCache } from "../store/mod.ts";
 import { type BackgroundTask, startTask } from "./background_task.ts";
 import { drain } from "./drain.ts";
+import { keepLevelOfEpoch } from "./epoch_level.ts";
 import { floorTask } from "./floor_task.ts";
 import { foundCluster } from "./founding.ts";
 import { GuardedTransport, HealthMonitor, type MonitorOptions } from "./health/mod.ts";
@@ -81,6 +82,7 @@ export function assembleNode(assembly: Assembly, running: AsyncDisposableStack):
   running.defer(() => monitor.stop());
   const floor = floorTask(node, exit);
   running.defer(foundCluster(node, foundingLevel));
+  running.defer(keepLevelOfEpoch(node));
   return {
     node,
     member: memberOf(node),

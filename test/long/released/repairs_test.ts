@@ -2,7 +2,9 @@
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { withStoppedSample } from "../../cluster/sample_cluster.ts";
+import { readStartRecord } from "../../../src/server/start_record.ts";
+import { unraisedSample, withStoppedSample } from "../../cluster/sample_cluster.ts";
+import { proaBinary } from "../../helpers/binary.ts";
 import { until } from "../../helpers/until.ts";
 
 const lost = "0.7.0/lost.tar.gz";
@@ -29,6 +31,27 @@ test("a cluster of 0.7.0 cannot accept a loss, because its revisions would repea
     const refusal = await cluster.exits(3, `node repair --accept-loss --data ${cluster.data(2)} --yes`);
     expect(refusal).toMatch(/feature level 10[^]*node recover/);
   }));
+
+test("a cluster that loses its upgrade with the last writes accepts that, and returns to the level", () =>
+  withStoppedSample(
+    unraisedSample,
+    async (cluster) => {
+      await cluster.startAll();
+      for (const id of cluster.ids) await cluster.kill(id, "SIGTERM");
+      await cluster.startAll();
+      await cluster.exits(0, "cluster upgrade --yes");
+      for (const id of cluster.ids)
+        await until("it is recorded", () => readStartRecord(cluster.data(id))?.level === 10);
+      await Promise.all(cluster.ids.map((id) => cluster.kill(id, "SIGKILL")));
+      for (const id of cluster.ids) {
+        rmSync(join(cluster.data(id), "raft.db-wal"));
+        await cluster.exits(0, `node repair --accept-loss --data ${cluster.data(id)} --yes`);
+      }
+      for (const id of cluster.ids) cluster.start(id);
+      await cluster.untilDone("the level is 10", (all) => all.every((status) => status?.level.agreed === 10));
+    },
+    { programs: { 1: [proaBinary()], 2: [proaBinary()], 3: [proaBinary()] } },
+  ));
 
 test("a sole voter of 0.7.0 that has lost a write starts only after the loss is accepted", () =>
   withStoppedSample({ file: lost, name: "single", directories: ["single"] }, async (cluster) => {
