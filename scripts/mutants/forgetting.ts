@@ -260,4 +260,12 @@ export const forgettingMutants: readonly Mutant[] = [
     find: "epoch === undefined ? isUpToDate(last, state.floor) : last.term >= epoch",
     replace: "isUpToDate(last, state.floor)",
   }),
+  {
+    ...mutant("accepted loss: a lost upgrade stays lost", {
+      file: "src/server/assemble_node.ts",
+      find: "running.defer(keepLevelOfEpoch(node));",
+      replace: "",
+    }),
+    scenario: { file: "test/long/released/repairs_test.ts", title: "loses its upgrade with the last writes" },
+  },
 ];
