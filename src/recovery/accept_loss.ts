@@ -253,7 +253,7 @@ function rewrite(request: LossRequest, identity: Identity, found: Waits, { plans
       if (found.groups.includes(own.group)) repair.setFloor(own.group, floor);
       else repair.setFloorOfMissing(own.group, { term, floor });
     }
-    // An older release must stop at this entry, before it replays the epoch. An empty log founds its cluster at the level.
+    // A build below the level stops at this entry, before it replays the epoch. An empty log founds its cluster at the level.
     if (report.raised_level !== null && !found.isEmpty) repair.appendToDefault(levelPayload(report.raised_level));
     repair.backUp(copy);
     wrapFileErrors(`repair ${directory}`, () => repair.commit({ wallTime: Date.now() }));

@@ -172,8 +172,8 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   {
     from: /^src\/sim\/forgetting\//,
-    to: /^src\/recovery\/repair_plan\.ts$/,
-    because: "it runs the decisions of a repair",
+    to: /^src\/recovery\/(repair|loss)_plan\.ts$/,
+    because: "it runs the decisions of a repair, and of an accepted loss",
   },
   { from: /^src\/sim\/raft_app\//, to: /^node:util$/, because: "compares and prints an application's values" },
   { from: /^src\/raft_testing\.ts$/, to: /^src\/sim\/raft_app\//, because: "does not load the store's simulator" },
