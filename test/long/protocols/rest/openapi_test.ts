@@ -61,7 +61,9 @@ test("real responses match the OpenAPI document and cover everything in it", () 
     /\.(?:recovered_from|refill|history_suffices|deletion_suffices|disk_full|reads_cache|open_percent|unconfirmed|reserved)$/;
   // No disk stalls here, and no voter is exchanged. test/server/health and members_test.ts cover that.
   const exchanges = /\.(?:stalled_disks|spares|moving_spaces|unmoved_spaces)$|POST \/v1\/members 200: \$\.removed$/;
-  const exempt = [elsewhere, errorFacts, erasure, level, incidents, exchanges];
+  // Every space here has a quorum whenever the cluster has. test/service/space_removal_test.ts covers the other cases.
+  const removal = /DELETE \/v1\/spaces\/\{space\} never answered (?:409|504)/;
+  const exempt = [removal, elsewhere, errorFacts, erasure, level, incidents, exchanges];
   expect(api.unseen().filter((missing) => !exempt.some((each) => each.test(missing)))).toEqual([]);
 });
 
@@ -101,7 +103,12 @@ async function askSpaces(ask: Ask): Promise<void> {
   expect(await status("PATCH /v1/spaces/b", { voters: [1], quota_bytes: 9 })).toBe(200);
   for (const call of ["POST /v1/spaces", "PATCH /v1/spaces/a"])
     expect((await ask(call, { body: " ".repeat(64 * 1024 + 1) })).status).toBe(413);
-  for (const call of ["GET /v1/spaces", "GET /v1/spaces/a", "GET /v1/spaces/default", "DELETE /v1/spaces/a"])
+  for (const call of [
+    "GET /v1/spaces",
+    "GET /v1/spaces/a",
+    "GET /v1/spaces/default",
+    "DELETE /v1/spaces/a?force=false",
+  ])
     expect([call, await status(call)]).toEqual([call, 200]);
   for (const call of ["GET /v1/spaces/a", "DELETE /v1/spaces/a", "GET /v1/spaces/a/kv/x"])
     expect([call, await status(call)]).toEqual([call, 404]);
