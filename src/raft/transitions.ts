@@ -2,7 +2,7 @@
 import type { FactsOf } from "../events/mod.ts";
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import { epochOf } from "./epoch.ts";
+import { epochOf } from "../lib/epoch.ts";
 import { Lease } from "./lease.ts";
 import { membersOf, votersOf } from "./membership.ts";
 import { appendEntry } from "./proposals.ts";

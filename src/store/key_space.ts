@@ -6,7 +6,7 @@ import { assert } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { isSingleKey } from "../lib/key_order.ts";
 import { Scratch } from "../lib/scratch.ts";
-import { epochOf } from "../raft/mod.ts";
+import { epochOf } from "../lib/epoch.ts";
 import { type CommandCursor, type KeyRange, type StoredState, keyText, noAuthor, noBytes } from "../wire/mod.ts";
 import { CompactedKeys } from "./compacted_keys.ts";
 import { CreationOrders } from "./creation_order.ts";

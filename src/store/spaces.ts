@@ -8,7 +8,8 @@ import { crc32 } from "../lib/checksum.ts";
 import { encode, fields, list as listOf, readToEnd, trailing, u32, u53 } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { SortedMap } from "../lib/sorted_map.ts";
-import { type GroupId, nextEpoch, type NodeId } from "../raft/mod.ts";
+import { nextEpoch } from "../lib/epoch.ts";
+import type { GroupId, NodeId } from "../raft/mod.ts";
 import {
   defaultRevisionBump,
   defaultSpace,

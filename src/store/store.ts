@@ -10,7 +10,8 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { release } from "../lib/release.ts";
 import type { Steps } from "../lib/steps.ts";
-import { type Entry, epochOf, type Index } from "../raft/mod.ts";
+import { epochOf } from "../lib/epoch.ts";
+import type { Entry, Index } from "../raft/mod.ts";
 import {
   type CommandCursor,
   areSingleKeyCommands,

@@ -4,7 +4,7 @@
  */
 import { ProaError, type ErrorReason, nullIfFailed } from "../../lib/errors.ts";
 import { pause } from "../../lib/sleep.ts";
-import { epochOf } from "../../raft/epoch.ts";
+import { epochOf } from "../../lib/epoch.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { defaultRevisionBump, type GrantedLease } from "../../wire/mod.ts";
 import { closedError } from "../call_errors.ts";

@@ -10,7 +10,6 @@
  *
  * The numbers keep rising if the clocks are right, and the predecessor has averaged less than a million revisions a second.
  */
-import type { Term } from "./types.ts";
 
 /** September 2001. No count of elections reaches it. */
 const epochMin = 1e15;
@@ -22,7 +21,7 @@ const termsPerEpoch = 1000;
 const skipWithoutClock = 1e9;
 
 /** The epoch of `term`; 0 if the group has never begun an epoch. */
-export function epochOf(term: Term): number {
+export function epochOf(term: number): number {
   return term < epochMin ? 0 : term - (term % termsPerEpoch);
 }
 
@@ -33,7 +32,7 @@ export function epochAt(wallTimeMs: number): number {
 }
 
 /** The first term of a new epoch. `above` is the highest term, revision or lease id that the predecessor is known to have used. */
-export function nextEpoch({ wallTimeMs, above }: { readonly wallTimeMs: number; readonly above: number }): Term {
+export function nextEpoch({ wallTimeMs, above }: { readonly wallTimeMs: number; readonly above: number }): number {
   const now = epochAt(wallTimeMs);
   return now > above ? now : epochOf(Math.max(epochMin, above + skipWithoutClock));
 }
