@@ -21,8 +21,10 @@ export type SavedState = Pick<Survivor, "store" | "replica" | "last">;
 interface NewCluster {
   readonly clusterId: string;
   readonly membership: Membership;
-  /** Null begins an epoch. A number skips exactly that many revisions instead, as etcd does. */
-  readonly revisionBump: number | null;
+  /** Without an epoch, the revisions continue as in etcd. */
+  readonly beginsEpoch: boolean;
+  /** How many revisions are skipped before any epoch. */
+  readonly revisionBump: number;
   readonly wallTimeMs: number;
   /** Where the stores keep their large values; null if all values are in memory. */
   readonly segments: OfflineSegments | null;
@@ -43,10 +45,10 @@ export interface Fencing {
 export function fencedGroups(
   main: SavedState,
   spaces: readonly { readonly space: Space; readonly survivor: SavedState }[],
-  { clusterId, membership, revisionBump, wallTimeMs, segments }: NewCluster,
+  { clusterId, membership, beginsEpoch, revisionBump, wallTimeMs, segments }: NewCluster,
 ): Omit<RestoreOptions, "owner"> & Fencing {
   assert(/^[0-9a-f]{32}$/.test(clusterId), "the new cluster id is not hexadecimal, so it yields no lease ids");
-  assert(main.replica === null || revisionBump === null, "revisions were to be skipped in a replica");
+  assert(main.replica === null || revisionBump === 0, "revisions were to be skipped in a replica");
   assert(main.replica !== null || main.store.level >= featureLevels.epochs, "the new cluster's level has no epochs");
   // A space that is listed without a group would start empty.
   const listed = main.store.spaces.list.map(({ id }) => id).join();
@@ -54,16 +56,14 @@ export function fencedGroups(
   const states = [main, ...spaces.map(({ survivor }) => survivor)];
   const stores = main.replica === null ? states.map(({ store }) => store) : [];
   for (const store of stores) if (sealIn(store.records) !== null) store.amend({ records: [unsealing] });
-  if (revisionBump === null) requireClock(wallTimeMs);
-  else
-    for (const store of stores) {
-      store.bumpRevision(revisionBump);
-      store.skipLeaseIds(leaseIdBumpMin + Number.parseInt(clusterId.slice(-9), 16));
-    }
+  if (beginsEpoch) requireClock(wallTimeMs);
+  const savedRevision = main.store.revision;
+  for (const store of stores) {
+    store.bumpRevision(revisionBump);
+    if (!beginsEpoch) store.skipLeaseIds(leaseIdBumpMin + Number.parseInt(clusterId.slice(-9), 16));
+  }
   const epochAfter = ({ store, last }: SavedState): number =>
-    revisionBump === null
-      ? nextEpoch({ wallTimeMs, above: Math.max(last.term, store.revision, store.leaseIndex.count) })
-      : 0;
+    beginsEpoch ? nextEpoch({ wallTimeMs, above: Math.max(last.term, store.revision, store.leaseIndex.count) }) : 0;
   const isCheckpoint = segments !== null && main.replica === null;
   const groupOf = (group: GroupId, saved: SavedState): RestoredGroup => {
     const { store, replica, last } = saved;
@@ -74,11 +74,11 @@ export function fencedGroups(
     return { group, index: base.index, term: base.term, epoch: epochAfter(saved), entries, membership, copyImage };
   };
   const others = spaces.map(({ space, survivor }) => groupOf(space.id, survivor));
-  const skippedRevisions = revisionBump ?? (main.replica === null ? epochAfter(main) - main.store.revision : 0);
+  const skippedRevisions = main.replica === null ? Math.max(epochAfter(main), main.store.revision) - savedRevision : 0;
   const notes = [
-    ...(revisionBump === null && main.replica === null ? [epochNote(epochAfter(main))] : []),
+    ...(beginsEpoch && main.replica === null ? [epochNote(epochAfter(main))] : []),
     ...(states.some((saved) => epochAfter(saved) > epochAt(wallTimeMs)) ? [clockBehindNote] : []),
-    ...(revisionBump !== null && revisionBump > 0 ? [bumpNote(revisionBump)] : []),
+    ...(!beginsEpoch && revisionBump > 0 ? [bumpNote(revisionBump)] : []),
     ...(stores.some((store) => Iterator.from(store.leases()).some(() => true)) ? [leasesNote] : []),
   ];
   return { ...groupOf(0, main), others, ...(isCheckpoint && { segments }), skippedRevisions, notes };
@@ -101,7 +101,7 @@ export const reusedRevisionsWarning =
   "fencing tokens do not keep rising: the revisions that the old cluster used after this state are issued again";
 
 const clockBehindNote =
-  "proa: warning: the clock of this host is behind the clock of the old cluster; until it has caught up, another " +
+  "proa: warning: the clock of this host is behind the revisions of the new cluster; until it has caught up, another " +
   "restore or recovery may repeat fencing tokens";
 
 const leasesNote =

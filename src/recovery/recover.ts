@@ -35,8 +35,8 @@ export interface RecoverRequest {
   /** May list new addresses for the node. */
   readonly servers?: readonly ServerAddress[] | undefined;
   readonly advertise?: Omit<ServerAddress, "id"> | undefined;
-  /** Skips this many revisions instead of beginning an epoch. */
-  readonly revisionBump?: number;
+  /** Continues with the next revision, as etcd does, instead of beginning an epoch. */
+  readonly keepsRevisions?: boolean;
   /** Called before anything is changed. A rejection ends the recovery. */
   readonly confirm: (survivor: Survivor, spaces: readonly SpaceSurvivor[]) => Promise<void> | void;
 }
@@ -73,8 +73,8 @@ export async function recoverDirectory(
     rejectEmptyLog(survivor, data);
     checkStartupFiles(directory, "recovery");
     const self = addressOf(survivor, directory, request);
-    const revisionBump = survivor.replica === null ? (request.revisionBump ?? null) : null;
-    if (revisionBump === null) requireClock(Date.now());
+    const beginsEpoch = survivor.replica !== null || request.keepsRevisions !== true;
+    if (beginsEpoch) requireClock(Date.now());
     await request.confirm(survivor, spaces);
 
     lock ??= lockDirectory({ runtime, directory });
@@ -97,7 +97,8 @@ export async function recoverDirectory(
     const groups = fencedGroups(survivor, kept, {
       clusterId,
       membership,
-      revisionBump,
+      beginsEpoch,
+      revisionBump: 0,
       wallTimeMs: Date.now(),
       segments,
     });

@@ -39,7 +39,7 @@ export interface RestoreRequest extends BackupAccess {
   readonly token: string;
   /** Whether the new cluster starts with authentication disabled. */
   readonly withoutAuth?: boolean;
-  /** Skips this many revisions instead of beginning an epoch. A snapshot or a member of etcd skips 0, as in etcdutl. */
+  /** Skips at least this many revisions. With 0, and for a snapshot or a member of etcd, no epoch begins, as in etcdutl. */
   readonly bumpRevision?: number | undefined;
   /** The time at which the epoch begins. Default: now. */
   readonly wallTimeMs?: number;
@@ -143,19 +143,21 @@ function newCluster(
   if (withoutAuth) store.disableAuth();
   const revision = (replica ?? store).revision + bumpRevision;
   const isOfEtcd = losses !== undefined || isEtcdMember;
-  const revisionBump = replica === null ? (request.bumpRevision ?? (isOfEtcd ? 0 : null)) : null;
+  const beginsEpoch = replica !== null || (!isOfEtcd && request.bumpRevision !== 0);
   const changes = [
     ...(hasEndedRotation ? ["rotation ended"] : []),
     ...(hasMarkedCa ? ["inherited CA"] : []),
     ...(hasInherited ? ["lineage"] : []),
     ...(withoutAuth ? ["without auth"] : []),
-    ...(revisionBump === null ? [] : [`new lease ids, bump ${revisionBump}`]),
+    ...(beginsEpoch ? [] : ["new lease ids"]),
+    ...(bumpRevision > 0 ? [`bump ${bumpRevision}`] : []),
     ...(markCompacted ? ["compacted"] : []),
     // Compatibility (0.7.0): its restore of a replica gets the same id, because an epoch changes no state.
     ...(replica === null ? [`level ${store.level}`] : []),
   ];
   const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });
-  const groups = fencedGroups(main, hosted, { clusterId, membership, revisionBump, wallTimeMs, segments });
+  const fence = { beginsEpoch, revisionBump: bumpRevision, wallTimeMs };
+  const groups = fencedGroups(main, hosted, { clusterId, membership, segments, ...fence });
   if (markCompacted) for (const saved of [main, ...others.values()]) saved.store.compactAll();
   return {
     ...groups,

@@ -87,12 +87,16 @@ test("nodes that restore at different times have the same state, at the level of
   expect(storesOf(late)[0].level).toBe(featureLevels.epochs);
 });
 
-test("an explicit bump and etcd's flags begin no epoch, need no clock, and give each cluster other lease ids", () => {
-  const all = [{ bumpRevision: 7 }, { bumpRevision: 7, token: "other" }, { isEtcdMember: true }].map((options) =>
-    restore({ ...options, wallTimeMs: 0 }),
+test("a bump is only a minimum, because an earlier restore may have begun an epoch", () => {
+  expect(epochsOf(restore({ bumpRevision: 2e9, wallTimeMs: now }))).toEqual([1000 * now, 1000 * now]);
+});
+
+test("a bump of 0 and etcd's flags begin no epoch, need no clock, and give each cluster other lease ids", () => {
+  const all = [{ bumpRevision: 0 }, { bumpRevision: 0, token: "other" }, { isEtcdMember: true, bumpRevision: 7 }].map(
+    (options) => restore({ ...options, wallTimeMs: 0 }),
   );
   expect(all.flatMap(epochsOf)).toEqual([0, 0, 0, 0, 0, 0]);
-  expect(all.map(({ store }) => store.revision - main.revision)).toEqual([7, 7, 0]);
+  expect(all.map(({ store }) => store.revision - main.revision)).toEqual([0, 0, 7]);
   expect(new Set(all.map(({ store }) => store.leaseIndex.count)).size).toBe(3);
 });
 

@@ -129,7 +129,7 @@ const restore = command({
     bumpRevision: option(
       "count",
       integer(0, 2 ** 50),
-      "skip exactly this many revisions in every space, as etcdutl does",
+      "skip at least this many revisions in every space; 0 skips none",
       {
         defaultText:
           "skip to the time in microseconds, so that fencing tokens keep rising; 0 for a snapshot of etcd or with etcdutl's flags",

@@ -93,10 +93,9 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
       output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
     if (!isReplica && skippedRevisions === 0)
       output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision 1000000000 prevents that`);
-    if ((flags.bumpRevision ?? 0) > 0)
-      output.note(
-        `the backup has revision ${revision - skippedRevisions}; revision ${revision} includes --bump-revision`,
-      );
+    const { bumpRevision = 0 } = flags;
+    if (bumpRevision > 0)
+      output.note(`the backup has revision ${revision - bumpRevision}; revision ${revision} includes --bump-revision`);
     for (const note of notes) output.note(note);
     noteCarriedOver(store, clusterId, output);
   };

@@ -16,7 +16,7 @@ export async function forceNewCluster(runtime: Runtime, data: string, logger: Lo
   if (membersOf(membership).every((id) => id === identity.nodeId)) return;
   const { kept, survivor, notes } = await recoverDirectory(runtime, {
     data,
-    revisionBump: 0, // as in etcd
+    keepsRevisions: true,
     confirm(found, spaces) {
       if (!isIntact(found, spaces))
         throw etcdUsageError(
