@@ -150,6 +150,11 @@ export const forgettingMutants: readonly Mutant[] = [
     replace:
       "notes.pending.push({ note: hasChanges ? notes.accepted : null }); this.notes.write(write.group, notes.accepted);",
   }),
+  oldCopy("a quarantined sole voter elects itself", {
+    file: "src/server/health/monitor.ts",
+    find: "node.distrustReplicas();",
+    replace: "",
+  }),
   oldCopy("evidence of a peer is ignored", {
     file: "src/server/health/monitor.ts",
     find: "if (this.quarantine === null) this.forgotten.onReport(from, report, { hasEvidence });",

@@ -339,7 +339,11 @@ export class HealthMonitor implements NodeHealth {
       this.checkOf(group).add(from, { index, hash });
     }
     const [, boot] = report.rolledBack.find(([process]) => process === options.process) ?? [];
-    if (boot !== undefined) this.enterQuarantine({ alarm: rollbackOf(node.id), group: 0, boot });
+    if (boot !== undefined && this.quarantine === null) {
+      this.enterQuarantine({ alarm: rollbackOf(node.id), group: 0, boot });
+      // A quarantine stops only messages and requests. A sole voter would still elect itself, and reuse lost indexes.
+      node.distrustReplicas();
+    }
     const alarm = report.alarms.find((each) => isSame(each, rollbackOf(node.id)));
     // The alarm of a short log may concern an earlier process, whose loss has been accepted since.
     const isTruncated = report.truncated?.includes(options.process) ?? alarm !== undefined;

@@ -106,6 +106,15 @@ test("P18 the evidence of a peer stops a sole voter, unless it concerns an earli
   expect(health.status().alarms[0].message).toMatch(/in space solo .* has no other voter/);
 });
 
+test("P18 a quarantined old copy does not lead a space of which it is the only voter", () => {
+  const { cluster, node, receive } = scene({}, new SpacesCluster({ nodes: 3 }));
+  const solo = cluster.create("solo", [1]);
+  cluster.putIn(solo, "key", "value");
+  receive(2, { rolledBack: [[1, 9]] });
+  cluster.advance(3 * cluster.limits.electionTimeoutMs);
+  expect(node.ledGroups).not.toContain(solo);
+});
+
 test("a rollback quarantines only the named process, and a recorded quarantine applies at once", () => {
   const { saved, receive } = scene();
   expect(receive(2, { rolledBack: [[7, 9]] })).toEqual([]);
