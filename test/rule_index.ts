@@ -249,6 +249,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   G3: { tests: ["test/store/groups/groups_test.ts", "test/raft/rules_quiescence_test.ts"] },
   G4: { tests: ["test/store/groups/groups_test.ts"] },
   G5: { tests: ["test/store/groups/groups_test.ts"], mutants: ["node is removed before its spaces have moved"] },
+  G6: { tests: ["test/service/space_removal_test.ts"] },
   G7: {
     tests: ["test/store/groups/founding_test.ts"],
     mutants: [
@@ -257,6 +258,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
       "founding: directory is not confirmed",
     ],
   },
+  G8: { tests: ["test/service/space_removal_test.ts"] },
   T1: { tests: ["test/raft/rules_transfer_test.ts"], mutants: ["transfer goes on proposing"] },
   T2: { tests: ["test/raft/rules_transfer_test.ts"] },
   T3: { tests: ["test/raft/rules_members_test.ts", "test/raft/rules_transfer_test.ts"] },

@@ -32,10 +32,12 @@ export const electionsMutants: readonly Mutant[] = [
   }),
   mutant("vote leaves before the disk has it", {
     file: "src/raft/state.ts",
-    find: '      case "RequestVote":\n      case "RequestVoteResponse":\n        this.heldMessages.push(message);',
+    find: '      case "RequestVote":\n      case "RequestVoteResponse":\n      case "RequestLogEnd":',
     replace: `      case "RequestVote":
       case "RequestVoteResponse":
-        this.messages.push(message);`,
+        this.messages.push(message);
+        return;
+      case "RequestLogEnd":`,
   }),
   mutant(
     "candidate wins before its own vote is durable",

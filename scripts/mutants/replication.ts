@@ -52,9 +52,9 @@ export const replicationMutants: readonly Mutant[] = [
     "stale append response after restart counted",
     {
       file: "src/raft/raft.ts",
-      find: "    if (message.term < this.state.term) this.respondToStaleTerm(message);",
+      find: "    else if (message.term < this.state.term) this.respondToStaleTerm(message);",
       replace:
-        '    if (message.term < this.state.term && message.kind !== "AppendEntriesResponse") this.respondToStaleTerm(message);',
+        '    else if (message.term < this.state.term && message.kind !== "AppendEntriesResponse") this.respondToStaleTerm(message);',
     },
     {
       file: "src/raft/replication.ts",

@@ -42,6 +42,7 @@ export const markNames = [
   "floor: beside a deposed leader",
   "floor: from the report of a peer",
   "floor: node waits",
+  "floor: from a loss in another space",
   "floor: of a kept log",
   "floor: of a space's only voter",
   "floor: power fails while missing spaces are found",

@@ -27,7 +27,7 @@
  * | replicas with corrupt values or entries | `repair.ts` |
  * | reads without the log (thesis §6.4) | `read_index.ts`, `read_rounds.ts`, `lease.ts` |
  * | leadership transfer (thesis §3.10) | `leadership_transfer.ts` |
- * | terms after a restore, an accepted loss or a removal | `src/lib/epoch.ts` |
+ * | terms after a restore, an accepted loss or a removal | `../lib/epoch.ts` |
  * | invariants | `invariants.ts` |
  *
  * Differences from the paper, and additions to it:

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { type UndoClient, undoRevision } from "../../src/client/apply/undo.ts";
 import type { Client } from "../../src/client/client.ts";
+import { HistoryPin } from "../../src/client/history_pin.ts";
 import { differences, revert, revertInBatches, type RevertStore } from "../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
@@ -142,7 +143,11 @@ test("an undo that is aborted between its revisions has an unknown outcome", () 
       put: (...args) => client.put(...args).finally(() => aborting.abort()),
     };
     const error = await rejection(
-      undoRevision(interrupted, { prefix: "", revision }, { atomic: false, signal: aborting.signal }),
+      undoRevision(
+        interrupted,
+        { prefix: "", revision, pin: new HistoryPin() },
+        { atomic: false, signal: aborting.signal },
+      ),
     );
     expect([error.name, await client.revision()]).toEqual(["UnknownOutcomeError", revision + 1]);
   }));

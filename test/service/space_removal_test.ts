@@ -58,7 +58,7 @@ test.each([
   }),
 );
 
-test("a sealed voter that never learns of the removal serves nothing, also after a power cut", () =>
+test("G6: a sealed voter that never learns of the removal serves nothing, also after a power cut", () =>
   inVirtualTime(async (scene) => {
     const { cluster, world, leader, follower, newSession } = scene;
     await createSpace(scene, [1]);
@@ -150,7 +150,7 @@ test("a forced removal seals a space that has a quorum, and reserves nothing", (
     expect((await create(leader)).status).toBe(200);
   }));
 
-test("a forced removal reserves the name until the silent voter has dropped the space", () =>
+test("G8: a forced removal reserves the name until the silent voter has dropped the space", () =>
   inVirtualTime({ nodes: 5 }, async (scene) => {
     const { cluster, leader } = scene;
     const [, , , bystander, voter] = await createSpace(scene, [4]);

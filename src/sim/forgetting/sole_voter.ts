@@ -34,7 +34,7 @@ export function* loseOwnSpace(cluster: Cluster, { isRepaired }: { readonly isRep
   const isRefilled = yield* director.within(60, () => victim.isUp && floorOf(victim, 0) === null);
   check(isRefilled, "I12", () => `n${victim.id} was not refilled in group 0, although all nodes run`);
   check(floorOf(victim, spaceGroup) !== null, "P18", () => `n${victim.id} trusts group ${spaceGroup} after a loss`);
-  mark("floor: node waits");
+  mark("floor: from a loss in another space");
 }
 
 /** Creates a second space on `voters`. Ends with an election, which syncs the notes, and returns the disk from before it. */

@@ -55,7 +55,7 @@ async function restartPeers(scene: Scene): Promise<void> {
 const floorOf = ({ node }: VirtualNode, group: number) => (node.hosts(group) ? node.inspect(group).floor : null);
 const alarmsOf = ({ node }: VirtualNode) => node.health.status().alarms.map(({ kind }) => kind);
 
-test("a write waits until default has recorded the founding", () =>
+test("G7: a write waits until default has recorded the founding", () =>
   inVirtualTime(async (scene) => {
     const { cluster, world, leader, other } = scene;
     const stop = other.node.onChange((group) => group === 1 && (world.stateOf(other).laggingGroup = 0));
