@@ -117,8 +117,8 @@ export class SampleCluster extends EmbeddedCluster {
 
   /** Sends no write, so that nothing but the nodes themselves can raise the level. */
   async untilAtFloor(ids = this.ids): Promise<void> {
-    const isAtFloor = (status): boolean => status?.level.agreed === floorLevel;
-    await this.untilDone(`the feature level is ${floorLevel}`, (statuses) => statuses.every(isAtFloor), ids);
+    const isAtFloor = (status): boolean => status?.level.agreed >= floorLevel;
+    await this.untilDone(`the feature level has reached ${floorLevel}`, (statuses) => statuses.every(isAtFloor), ids);
     await this.leader(ids);
   }
 

@@ -8,7 +8,7 @@ import { bunRuntime } from "../../../src/runtime/bun.ts";
 import { recipientsIn, scheduleIn } from "../../../src/service/backup/schedule.ts";
 import { authorityIn, rotationIn } from "../../../src/service/join/join_records.ts";
 import { Store } from "../../../src/store/mod.ts";
-import { floorLevel } from "../../../src/wire/level.ts";
+import { supportedLevel } from "../../../src/wire/level.ts";
 import { type SampleCluster, withSample, withStoppedSample } from "../../cluster/sample_cluster.ts";
 import { samplePath, sampleText } from "../../helpers/samples.ts";
 
@@ -53,11 +53,11 @@ test.each([
   { file: "level_6/store.snapshot" },
   { file: "backup_with_spaces.snapshot" },
   { file: "space_level_7.snapshot" },
-])("$file is restored at the floor", (backup) =>
+])("$file is restored at the newest level", (backup) =>
   withStoppedSample({ ...backup, directories: ["n1"] }, async (cluster) => {
     await (await cluster.embed(1)).running.disposeAsync();
     const { level, keyCount } = storedState(cluster);
-    expect([level, keyCount > 0]).toEqual([floorLevel, true]);
+    expect([level, keyCount > 0]).toEqual([supportedLevel, true]);
   }),
 );
 
@@ -126,6 +126,28 @@ test.each([
     expect(hotfixes).toMatchObject([{ key: "pool", message: "Störung 7" }]);
   }),
 );
+
+// `team` was removed and created again. `gone` was removed by force without its voter, node 2. Two Mutex keys were put.
+test("a log of feature level 10 has the epoch of a space, and a reserved name", () =>
+  withStoppedSample(single("level_10/nodes.tar.gz"), async (cluster) => {
+    expect(storedState(cluster).stateHash()).toBe("cf967ded48bf4ca3");
+    await cluster.startAll();
+    expect(await cluster.json("get k --space team")).toMatchObject({ value: "new", mod_revision: 1799503503967001 });
+    expect((await cluster.json("space ls")).reserved).toEqual([{ name: "gone", unconfirmed: [2] }]);
+  }));
+
+test("a backup of feature level 10 has the revisions of an epoch, and reserves no name", () =>
+  withSample(single("level_10/store.snapshot"), async (cluster) => {
+    expect(await cluster.json("get k --space team")).toMatchObject({ value: "new", mod_revision: 1799503503967001 });
+    await cluster.exits(0, "space create gone");
+  }));
+
+// The node has lost a put at revision 3, and has not started since `node repair --accept-loss`.
+test("the note of an accepted loss lets its node begin an epoch", () =>
+  withSample(single("level_10/accepted.tar.gz"), async (cluster) => {
+    expect(await cluster.read("/v1/kv/kept")).toBe("1");
+    expect((await cluster.json("put next 1")).revision).toBeGreaterThan(1e15);
+  }));
 
 // The node was killed, so all its data is in the write-ahead log, before the preallocated zeros.
 test("a directory with pages of 4 KiB has the values of its write-ahead log", () =>

@@ -63,7 +63,7 @@ async function untilEqualAtFloor(operator: Host, flags: readonly string[]): Prom
   await until("the nodes are equal at the floor", async () => {
     const statuses = await Promise.all(flags.map((each) => json(operator, `node status ${each}`)));
     return statuses.every(
-      ({ level, state_hash }) => level.agreed === floorLevel && state_hash === statuses[0].state_hash,
+      ({ level, state_hash }) => level.agreed >= floorLevel && state_hash === statuses[0].state_hash,
     );
   });
 }
