@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { written } from "../../src/lib/byte_writer.ts";
 import { linksBetween } from "../../src/sim/world/links.ts";
-import { floorLevel, writeSeal } from "../../src/wire/mod.ts";
+import { floorLevel, supportedLevel, writeLevel, writeSeal } from "../../src/wire/mod.ts";
 import { withEmbedded } from "../cluster/embedded_cluster.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
@@ -198,6 +198,38 @@ test("below the level of seals only a forced removal works, and makes way for th
     expect(refusal).toMatchObject({ code: "UPGRADE_NEEDED", hint: expect.stringMatching(/cluster upgrade.*--force/) });
     expect((await remove(leader, "?force=true")).answer).toEqual({ removed: "z", unconfirmed: [follower.id] });
     await client.admin.removeMember(follower.id);
+  }));
+
+test("the level of seals waits for a voter that still serves a space that was removed below that level", () =>
+  inVirtualTime({ level: floorLevel }, async (scene) => {
+    const { cluster, world, client } = scene;
+    for (const node of cluster.nodes) {
+      cluster.kill(node.id);
+      world.stateOf(node).build = "current";
+      cluster.start(node.id);
+    }
+    await cluster.agreedLeader();
+    const leader = cluster.at(await cluster.leader());
+    const follower = cluster.at((await createSpace({ ...scene, leader }, [1]))[1]);
+    const heal = partition(scene, [follower.id], "Raft");
+    expect((await remove(leader, "?force=true")).status).toBe(200);
+    await expect(client.admin.raiseLevel()).rejects.toThrow(`node ${follower.id} is behind`);
+    heal();
+    await until("the voter has dropped the space", () => follower.node.hostedGroups.length === 1);
+    await client.admin.raiseLevel();
+    expect((await create(leader)).status).toBeLessThan(300);
+  }));
+
+test("a voter seals its space although it has not applied the level of seals yet", () =>
+  inVirtualTime({ level: floorLevel }, async (scene) => {
+    const { leader, follower } = scene;
+    await createSpace(scene, [1]);
+    partition(scene, [follower.id], "Raft");
+    await new Promise((done) =>
+      leader.node.write(0, { commands: written(writeLevel, supportedLevel), count: 1 }, done),
+    );
+    expect((await remove(leader)).answer).toEqual({ removed: "z" });
+    expect([follower.node.view(0).level, follower.node.sealOf(1) > 0]).toEqual([floorLevel, true]);
   }));
 
 test("space rm --force says what may be lost, and space ls and show list the reservation", () =>

@@ -4,15 +4,17 @@ import { spareVoters } from "../../api/cluster_view.ts";
 import { written } from "../../lib/byte_writer.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { listText, nodesWith } from "../../lib/phrases.ts";
+import { pause } from "../../lib/sleep.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { floorLevel, readResult, supportedLevel, writeLevel } from "../../wire/mod.ts";
 import { auditChange } from "../access/audit.ts";
-import { awaitApplied, type Call, catchUp, inDefaultSpace, submitHere } from "../call.ts";
+import { awaitApplied, type Call, catchUp, inDefaultSpace, remainingMs, submitHere } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { type MemberStatus, statusOfMembers } from "./member_statuses.ts";
 
 const action = "raise the feature level";
+const pollMs = 50;
 
 /**
  * Resolves once the cluster has agreed on `requested`, or on the floor if that is higher, and this node has applied that.
@@ -71,13 +73,33 @@ const raiseLevel = operation<number, unknown>({
   async run(call, level) {
     const { node, logger } = call.context;
     requireLeader(call);
+    const { appliedIndex } = node.view(groupZero);
     const members = await statusOfMembers(call);
     if (node.view(groupZero).level >= level) return; // every node asks for the floor
     checkMembers(call, members, level);
+    if (level > floorLevel && node.spaces.removedCount > 0) await awaitMembers(call, members, appliedIndex);
     await submitHere(call, written(writeLevel, level), readResult);
     logger.log("info", `the feature level was raised to ${level}; releases without that level can no longer run here`);
   },
 });
+
+/**
+ * Compatibility (0.7.0): a removal below level 10 has neither sealed its space nor reserved its name. The next level frees that
+ * name, so each member must have applied the removal.
+ */
+async function awaitMembers(call: Call, first: readonly MemberStatus[], index: number): Promise<void> {
+  const { clock } = call.context;
+  const deadline = clock.now() + remainingMs(call) / 2;
+  for (let members = first; ; members = await statusOfMembers(call)) {
+    const behind = members.flatMap(({ id, status }) => ((status?.applied_index ?? 0) < index ? [id] : []));
+    if (behind.length === 0) return;
+    if (clock.now() >= deadline) {
+      const reason = `${nodesWith(behind, "is", "are")} behind, and may still serve a removed space`;
+      throw new ProaError("UPGRADE_NEEDED", `Cannot ${action}: ${reason}`, { hint: proa`cluster status` });
+    }
+    await pause(clock, pollMs);
+  }
+}
 
 /**
  * The floor needs only a quorum that is known to support it, because writes wait for the floor: one dead learner would
