@@ -26,6 +26,7 @@ import { serveRangeHistory } from "./range_history.ts";
 import { RangePage } from "./range_page.ts";
 import type { ReadableKeys } from "./readable_keys.ts";
 import type { PriorStore } from "./prior_store.ts";
+import { gapAround } from "./skipped_revisions.ts";
 import type { StoreState } from "./store_state.ts";
 import { encodingCost, WorkBudget } from "./work.ts";
 import type { ReadRoom } from "../driver/mod.ts";
@@ -192,7 +193,9 @@ export class QueryExecutor {
         break;
       case "revisionAt": {
         const { revision, history } = keys;
-        const result = state.keys.times.revisionAt(query, { revision, compactedRevision: history.compactedRevision });
+        const { compactedRevision } = history;
+        const emptyRevision = gapAround(keys, 2)?.after ?? 1;
+        const result = state.keys.times.revisionAt(query, { revision, compactedRevision, emptyRevision });
         writeRevisionAtResponse(responses, revision, result);
         break;
       }
