@@ -105,6 +105,14 @@ export class Spaces {
     return id > 0 && id < this.nextId && this.byId(id) === null;
   }
 
+  /**
+   * Whether an earlier space may have had the name of a new one. The names of removed spaces are not kept. An epoch, a restore
+   * and a recovery all skip revisions of `default`.
+   */
+  mayHavePredecessor(revisionOfDefault: number): boolean {
+    return this.removedCount > 0 || revisionOfDefault >= defaultRevisionBump;
+  }
+
   reservationOf(name: string): Reservation | null {
     return this.reservations.find((reservation) => reservation.name === name) ?? null;
   }
@@ -144,10 +152,8 @@ export class Spaces {
     const space = { id: this.nextId, name, founders, voters, quotaBytes };
     // The level decides, and not the form of the command: a creation can race with the upgrade.
     if (host.level < featureLevels.seals) return this.with({ ...space, ...noHistory });
-    // The names of removed spaces are not kept. An epoch, a restore and a recovery all skip revisions of `default`.
-    const mayHavePredecessor = this.removedCount > 0 || host.revision >= defaultRevisionBump;
     const above = Math.max(this.removed.highest, host.revision);
-    const firstTerm = mayHavePredecessor ? nextEpoch({ wallTimeMs, above }) : 0;
+    const firstTerm = this.mayHavePredecessor(host.revision) ? nextEpoch({ wallTimeMs, above }) : 0;
     return this.with({ ...space, firstTerm, holders: null, everVoters: voters && union(founders, voters) });
   }
 

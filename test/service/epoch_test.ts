@@ -1,6 +1,7 @@
 /** A running cluster skips to an epoch while clients watch and read. */
 import { expect, test } from "bun:test";
 import { nextEpoch } from "../../src/raft/mod.ts";
+import { floorLevel } from "../../src/wire/mod.ts";
 import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
@@ -41,6 +42,22 @@ test("reads by time and the history span a gap", () =>
     for (const [at, value] of ["old", "new"].entries())
       expect((await client.get("k", { at: times[at] })).text).toBe(value);
     expect((await client.history({ prefix: "" })).revisions).toHaveLength(2);
+  }));
+
+test("a time before the first write of a space with an epoch is its empty state", () =>
+  inVirtualTime(async ({ client, newSession, world }) => {
+    await client.admin.createSpace({ name: "old" });
+    await client.admin.removeSpace("old");
+    await client.admin.createSpace({ name: "new" });
+    const { library } = newSession({ space: "new" });
+    expect((await library.put("k", "v")).revision).toBeGreaterThan(1e15);
+    expect(await library.get("k", { at: new Date(world.wallTime() - 3_600_000) })).toBeNull();
+  }));
+
+test("below the level of epochs, a cluster that has skipped revisions creates no space", () =>
+  inVirtualTime({ nodes: 1, level: floorLevel }, async (scene) => {
+    scene.leader.node.storeOf(0).bumpRevision(1e9); // as a restore by 0.7.0 does
+    expect((await rejection(scene.client.admin.createSpace({ name: "new" }))).code).toBe("UPGRADE_NEEDED");
   }));
 
 test("a compaction to a skipped revision lets no watcher continue from it", () =>

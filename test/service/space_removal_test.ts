@@ -5,6 +5,7 @@ import { linksBetween } from "../../src/sim/world/links.ts";
 import { floorLevel, supportedLevel, writeLevel, writeSeal } from "../../src/wire/mod.ts";
 import { withEmbedded } from "../cluster/embedded_cluster.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 import { enableUsers, errorIn, send } from "./users.ts";
 
@@ -213,7 +214,7 @@ test("the level of seals waits for a voter that still serves a space that was re
     const follower = cluster.at((await createSpace({ ...scene, leader }, [1]))[1]);
     const heal = partition(scene, [follower.id], "Raft");
     expect((await remove(leader, "?force=true")).status).toBe(200);
-    await expect(client.admin.raiseLevel()).rejects.toThrow(`node ${follower.id} is behind`);
+    expect((await rejection(client.admin.raiseLevel())).message).toContain(`node ${follower.id} is behind`);
     heal();
     await until("the voter has dropped the space", () => follower.node.hostedGroups.length === 1);
     await client.admin.raiseLevel();

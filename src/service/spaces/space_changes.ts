@@ -40,10 +40,11 @@ export async function createSpace(call: Call, name: string, options: SpaceOption
   const all = await votersOfDefault(call);
   const voters = checkedVoters(call, options.voters ?? null, reject);
   const { node, platform } = call.context;
-  const hasEpochs = node.view(groupZero).level >= featureLevels.epochs;
-  // The directory does not keep the names of removed spaces.
-  if (!hasEpochs && node.spaces.removedCount > 0 && name !== defaultSpace && node.spaces.named(name) === null) {
-    const reason = `below feature level ${featureLevels.epochs}, it could repeat the fencing tokens of a removed space`;
+  const { level, revision } = node.view(groupZero);
+  const hasEpochs = level >= featureLevels.epochs;
+  const isNew = name !== defaultSpace && node.spaces.named(name) === null;
+  if (!hasEpochs && isNew && node.spaces.mayHavePredecessor(revision)) {
+    const reason = `below feature level ${featureLevels.epochs}, it could repeat the fencing tokens of an earlier space`;
     throw new ProaError("UPGRADE_NEEDED", `Cannot create the space ${name}: ${reason}`, {
       hint: ["once every node runs this release, run ", proa`cluster upgrade`],
     });
