@@ -1,7 +1,7 @@
 /** A follower replicates the log of its term's leader, and campaigns if the leader is silent (§5.2, §5.3). */
 import { assert, unreachable } from "../lib/assert.ts";
 import { appendEntries } from "./append_entries.ts";
-import { onLeaderAppend, probeVoters } from "./commit_floor.ts";
+import { probeVoters, updateFloor } from "./commit_floor.ts";
 import { commitUpTo } from "./commitment.ts";
 import { campaign } from "./election.ts";
 import { stepInstallSnapshot } from "./install_snapshot.ts";
@@ -34,7 +34,7 @@ export function stepFollower(
         boot: state.boot,
         outcome: appendEntries(state, message),
       });
-      onLeaderAppend(state, message);
+      updateFloor(state);
       return;
     case "InstallSnapshot":
       stepInstallSnapshot(state, follower, message);

@@ -149,6 +149,8 @@ export interface ReadIndex extends Envelope {
   readonly boot: number;
   /** Whether the leader may respond from its lease, if it has one. */
   readonly lease: boolean;
+  /** Set by a node with an unknown floor. It may have forgotten a vote, so its request confirms no leader (rule P18). */
+  readonly forFloor?: boolean;
 }
 
 /** Answers the given request and all earlier ones. A lease-based response answers only those that allow a lease. */
@@ -159,6 +161,8 @@ export interface ReadIndexResponse extends Envelope {
   readonly index: Index;
   /** Whether the index is based on the leader's lease, and so is valid only for lease reads. */
   readonly lease: boolean;
+  /** Echoed. Such a response answers no other request. */
+  readonly forFloor?: boolean;
 }
 
 /** Tells the receiver to campaign at once; valid only from the leader of exactly this term (thesis §3.10, rule T2). */

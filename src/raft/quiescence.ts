@@ -48,7 +48,7 @@ export function maybeQuiesceFollower(
 ): boolean {
   const { log } = state;
   if (!quiescent || log.lastIndex !== commitIndex || log.commitIndex !== commitIndex) return false;
-  if (state.needsRepair) return false;
+  if (state.needsRepair || state.floor !== null) return false;
   if (follower.receiving !== null || follower.readsInFlight.size > 0 || follower.readsWaiting.length > 0) return false;
   state.quiescent = true;
   state.electionDeadline = state.now + quiescentTimeoutMsMin + state.random.integer(0, quiescentTimeoutMsMin);

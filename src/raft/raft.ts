@@ -99,8 +99,7 @@ export class Raft {
       onPeerHeard(this.state, message);
       this.state.heardAt.set(message.from, now);
     }
-    if (isFromLeader(message) && message.term >= this.state.term && awaitsConfirmation(this.state, message.from))
-      return;
+    if (isFromLeader(message) && message.term >= this.state.term && awaitsConfirmation(this.state, message)) return;
     if (message.term > this.state.term && !this.enterTermOf(message)) return;
     if (message.kind === "RequestLogEnd") stepRequestLogEnd(this.state, message);
     else if (message.kind === "LogEnd") stepLogEnd(this.state, message);
@@ -212,8 +211,8 @@ export class Raft {
         if (role.kind === "leader") stepReadIndex(state, role, message);
         return;
       case "ReadIndexResponse":
-        onLeaderConfirmed(state, message);
-        if (role.kind === "follower") stepReadIndexResponse(state, role, message);
+        if (message.forFloor === true) onLeaderConfirmed(state, message);
+        else if (role.kind === "follower") stepReadIndexResponse(state, role, message);
         return;
       case "TimeoutNow":
         if (role.kind === "follower") stepTimeoutNow(state, role, message);

@@ -43,9 +43,16 @@ function respondToRead(
     state.reads.push({ token: reader.token, index: response.index });
     return;
   }
-  const { from, request, boot } = reader;
+  const { from, request, boot, forFloor } = reader;
   leader.commitNotificationAt = Math.min(leader.commitNotificationAt, state.now); // the follower's read waits for this commit index
-  state.send({ kind: "ReadIndexResponse", ...state.envelope(from), request, boot, ...response });
+  state.send({
+    kind: "ReadIndexResponse",
+    ...state.envelope(from),
+    request,
+    boot,
+    ...response,
+    ...(forFloor && { forFloor }),
+  });
 }
 
 /**
@@ -79,9 +86,9 @@ function ackedRound(state: RaftState, leader: Leader): number {
 export function stepReadIndex(state: RaftState, leader: Leader, message: ReadIndex): void {
   const progress = leader.progress.get(message.from);
   if (progress === undefined) return;
-  const { from, request, boot, lease } = message;
-  const isConfirmed = remembersVotes(progress, message) && isQuorumWith(state, from);
-  read(state, leader, { reader: { kind: "remote", from, request, boot }, lease, isConfirmed });
+  const { from, request, boot, lease, forFloor = false } = message;
+  const isConfirmed = !forFloor && remembersVotes(progress, message) && isQuorumWith(state, from);
+  read(state, leader, { reader: { kind: "remote", from, request, boot, forFloor }, lease, isConfirmed });
 }
 
 /**

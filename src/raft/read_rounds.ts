@@ -8,7 +8,13 @@ import type { Index, Millis, NodeId } from "./types.ts";
 /** A waiter for a read index: a local token or a follower's request. */
 export type Reader =
   | { readonly kind: "local"; readonly token: number }
-  | { readonly kind: "remote"; readonly from: NodeId; readonly request: number; readonly boot: number };
+  | {
+      readonly kind: "remote";
+      readonly from: NodeId;
+      readonly request: number;
+      readonly boot: number;
+      readonly forFloor: boolean;
+    };
 
 interface Round {
   readonly round: number;

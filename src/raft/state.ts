@@ -76,8 +76,6 @@ export class RaftState {
   floor: CommitFloor | null = null;
   /** Whether the floor changed since the last write to storage, or storage must learn the partner again. */
   isFloorDue = false;
-  /** The term and the commit index in the latest append from a leader; 0 before the first. */
-  readonly leaderCommit: { term: Term; index: Index } = { term: 0, index: 0 };
   /** When each peer last sent a message. Kept only while there is a floor. */
   readonly heardAt = new Map<NodeId, Millis>();
   /** What the other nodes have said of their logs, after an accepted loss. See src/raft/log_comparison.ts. */

@@ -13,6 +13,8 @@ import type {
   InstallSnapshot,
   Message,
   MessageKind,
+  ReadIndex,
+  ReadIndexResponse,
 } from "../raft/mod.ts";
 import { readEntries, type EntryBytes } from "./entry_codec.ts";
 import { decodeMembership, encodeMembership } from "./membership_codec.ts";
@@ -85,6 +87,12 @@ const outcome: Part<AppendEntriesResponse["outcome"]> = {
 /** A heartbeat carries its session in the low 32 bits of a field, and `leaseMs + 1` in the high bits. */
 const sessionRange = 2 ** 32;
 
+/**
+ * `forFloor` is this bit of the boot count. Compatibility (0.7.0): a leader rejects an extra field. It does not count the
+ * sender of a boot count that it has not seen, and echoes that count, which is all that `forFloor` asks.
+ */
+const floorMark = 2 ** 52;
+
 const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { kind: K }>> } = {
   RequestPreVote: withParts(1, { lastLog: entryId }),
   RequestPreVoteResponse: withParts(2, { granted: flag, campaignTerm: integer }),
@@ -94,8 +102,15 @@ const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { k
   AppendEntriesResponse: withParts(6, { session: integer, boot: integer, outcome }),
   Heartbeat: { number: 7, write: writeHeartbeat, read: readHeartbeat },
   HeartbeatResponse: { number: 8, write: writeHeartbeatResponse, read: readHeartbeatResponse },
-  ReadIndex: withParts(9, { request: integer, boot: integer, lease: flag }),
-  ReadIndexResponse: withParts(10, { request: integer, boot: integer, index: integer, lease: flag }),
+  ReadIndex: withFloorMark(withParts<Omit<ReadIndex, "forFloor">>(9, { request: integer, boot: integer, lease: flag })),
+  ReadIndexResponse: withFloorMark(
+    withParts<Omit<ReadIndexResponse, "forFloor">>(10, {
+      request: integer,
+      boot: integer,
+      index: integer,
+      lease: flag,
+    }),
+  ),
   TimeoutNow: withParts(11, {}),
   InstallSnapshot: { number: 12, hasPayloads: true, write: writeChunk, read: readChunk },
   InstallSnapshotResponse: withParts(13, { session: integer, boot: integer, index: integer, received: integerOrNull }),
@@ -166,6 +181,20 @@ function withParts<M>(
         if (value !== undefined) message[name] = value;
       }
       return message as M;
+    },
+  };
+}
+
+function withFloorMark<M extends { readonly boot: number }>(
+  format: MessageFormat<M>,
+): MessageFormat<M & { readonly forFloor?: boolean }> {
+  return {
+    number: format.number,
+    write: (fields, message) =>
+      format.write(fields, message.forFloor === true ? { ...message, boot: message.boot + floorMark } : message),
+    read(envelope, fields, bytes) {
+      const message = format.read(envelope, fields, bytes);
+      return message.boot < floorMark ? message : { ...message, boot: message.boot - floorMark, forFloor: true };
     },
   };
 }

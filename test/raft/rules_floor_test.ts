@@ -120,18 +120,51 @@ test("P18 a leader steps down for an unknown floor, which the commit index of th
 
 /** Node `from` leads `term`, and confirms that without the node. */
 function confirm(solo: Solo, from: number, { term, index }): void {
-  const [{ request, boot }] = solo.answers(append(solo.from(from, term), { previous: { index, term } }));
-  solo.step({ kind: "ReadIndexResponse", ...solo.from(from, term), request, boot, index, lease: false });
+  const [{ request, boot, forFloor }] = solo.answers(append(solo.from(from, term), { previous: { index, term } }));
+  solo.step({ kind: "ReadIndexResponse", ...solo.from(from, term), request, boot, index, lease: false, forFloor });
 }
 
 test("P18 a node with an unknown floor acknowledges only its partner, or a leader that the others have confirmed", () => {
   const kinds = (solo: Solo) =>
     solo.answers(append(solo.from(2, 4), { previous: { index: 3, term: 2 }, terms: [4] })).map(({ kind }) => kind);
-  expect(kinds(forgetful({ ...unknownFloor, partner: 2 }, { voters: 2 }))).toEqual(["AppendEntriesResponse"]);
+  expect(kinds(forgetful({ ...unknownFloor, partner: 2 }, { voters: 2 }))).toEqual([
+    "ReadIndex",
+    "AppendEntriesResponse",
+  ]);
   const solo = forgetful(unknownFloor);
   expect([kinds(solo), solo.terms]).toEqual([["ReadIndex"], [1, 2, 2]]);
   confirm(solo, 2, { term: 4, index: 4 });
   expect([kinds(solo), solo.raft.view.floor]).toEqual([["AppendEntriesResponse"], null]);
+});
+
+/** Node 1 has acknowledged all three entries of node 2, and only then learns that its disk is an old copy. */
+function reported(floor = {}, options = {}): Solo {
+  const solo = new Solo({ terms: [1, 2, 2], ...options });
+  solo.answers(append(solo.from(2, 2), { previous: { index: 3, term: 2 }, commitIndex: 3 }));
+  solo.input((raft) => raft.raiseFloor({ ...unknownFloor, ...floor }, solo.now));
+  return solo;
+}
+
+test("P18 neither an earlier append nor an ordinary read replaces an unknown floor", () => {
+  const solo = reported();
+  const { boot } = solo.raft.view;
+  solo.step({ kind: "ReadIndexResponse", ...solo.from(2, 2), request: 0, boot, index: 3, lease: false });
+  expect(solo.raft.view.floor?.term).toBe(Infinity);
+  confirm(solo, 2, { term: 2, index: 3 });
+  expect(solo.raft.view.floor).toBeNull();
+});
+
+test("P18 a node with an unknown floor asks an idle partner for a read index, and stays awake for the response", () => {
+  const solo = reported({ partner: 2 }, { voters: 2 });
+  const heartbeat = { kind: "Heartbeat", commitIndex: 3, round: 1, session: 1, leaseMs: 0, quiescent: true };
+  expect(solo.answers({ ...heartbeat, ...solo.from(2, 2) })[0]).toMatchObject({ kind: "ReadIndex", forFloor: true });
+  expect(solo.raft.view.quiescent).toBe(false);
+});
+
+test("P18 a node with an unknown floor asks a leader in that leader's term, without following it", () => {
+  const solo = forgetful(unknownFloor);
+  const requests = solo.answers(append(solo.from(2, 7), { previous: { index: 3, term: 2 } }));
+  expect([requests, solo.raft.view.leader]).toMatchObject([[{ kind: "ReadIndex", term: 7 }], null]);
 });
 
 const epoch = 2e15;

@@ -1,6 +1,6 @@
 /** Rule R9: a voter's request for a read index confirms the leader, if the two are a quorum. */
 import { expect, test } from "bun:test";
-import type { MessageKind, NodeId } from "../../src/raft/mod.ts";
+import { type MessageKind, type NodeId, unknownFloor } from "../../src/raft/mod.ts";
 import { change, led, membersAt } from "./changing.ts";
 import { Cluster, testLimits } from "./harness.ts";
 import { append, Solo } from "./solo.ts";
@@ -29,6 +29,21 @@ function roundTrip(cluster: Cluster, id: NodeId): void {
 
 test("R9 with two or three voters, the leader responds to a follower without a heartbeat", () => {
   for (const voters of [2, 3]) expect(reactionTo(led({ voters, directories: true }), 2)).toEqual(atOnce);
+});
+
+test("R9 the request of a node with an unknown floor confirms no leader", () => {
+  const cluster = led({ voters: 3, directories: true });
+  cluster.raft(2).raiseFloor(unknownFloor, cluster.raft(2).view.now);
+  const floorAfter = (reachable: readonly NodeId[]) => {
+    for (let round = 0; round < 3; round++) {
+      cluster.advance(testLimits.heartbeatMs);
+      cluster.tick(1);
+      for (const id of reachable) roundTrip(cluster, id);
+    }
+    return cluster.raft(2).view.floor;
+  };
+  expect(floorAfter([2])).toEqual(unknownFloor);
+  expect(floorAfter([2, 3])).toBeNull();
 });
 
 test("R9 with four or five voters, a follower's read needs a round", () => {

@@ -1,8 +1,8 @@
 /** The numbers and fields of messages, as the previous release sends them. */
 import { expect, test } from "bun:test";
 import type { Message, MessageKind } from "../../src/raft/mod.ts";
-import { fieldsOf, kindNumber } from "../../src/wire/message_codec.ts";
-import { packFields } from "../../src/wire/msgpack.ts";
+import { fieldsOf, kindNumber, messageOf } from "../../src/wire/message_codec.ts";
+import { packFields, unpackFields } from "../../src/wire/msgpack.ts";
 import { hexOf } from "./damage.ts";
 
 const id = { index: 7, term: 1 };
@@ -55,4 +55,15 @@ test("every message has its released number and head", () => {
     const message = { kind, ...envelope, ...own } as Message;
     expect(`${hexOf(Uint8Array.of(kindNumber(message.kind)))} ${hexOf(packFields(fieldsOf(message)))}`).toBe(hex);
   }
+});
+
+test.each(["ReadIndex", "ReadIndexResponse"] as const)("to 0.7.0, `forFloor` in a %s is another boot count", (kind) => {
+  const plain = { kind, ...envelope, ...released[kind][0], boot: 1.8e12 } as Message;
+  const marked = { ...plain, forFloor: true };
+  expect(fieldsOf(marked)).toEqual(fieldsOf(plain).with(3, 2 ** 52 + 1.8e12));
+  const noEntries = { table: new Uint8Array(), payloads: new Uint8Array() };
+  for (const message of [plain, marked])
+    expect(messageOf(kindNumber(kind), envelope, unpackFields(packFields(fieldsOf(message))), noEntries)).toEqual(
+      message,
+    );
 });
