@@ -1,6 +1,7 @@
 /** Gives this node floors if its peers have seen it lose entries, and raises the alarm of any floor (rule P18). */
 import { refillWaitOf } from "../../driver/mod.ts";
 import { type Alarm, awaitedText } from "../../lib/alarms.ts";
+import { epochOf } from "../../lib/epoch.ts";
 import { spacesText } from "../../lib/phrases.ts";
 import { type GroupId, type NodeId, partnerOf, unknownFloor } from "../../raft/mod.ts";
 import type { Node } from "../../store/groups/mod.ts";
@@ -20,10 +21,12 @@ export class ForgottenWrites {
       this.isReported = true;
       node.distrustReplicas();
     }
-    for (const [group, , committed] of hasEvidence ? report.logs : []) {
+    for (const [group, , committed, , epoch = 0] of hasEvidence ? report.logs : []) {
       if (!node.hosts(group) || this.compared.has(group)) continue;
       this.compared.add(group);
-      if (committed > node.inspect(group).log.lastIndex)
+      const { floor, log } = node.inspect(group);
+      // The evidence outlasts the loss. A replica without an unknown floor is new, or a leader has told it what suffices.
+      if (floor?.term === Infinity && committed > log.lastIndex && epoch >= epochOf(log.last.term))
         node.raiseFloor(group, { ...unknownFloor, index: committed, lostIndex: committed });
     }
     for (const [group] of report.logs) {

@@ -15,8 +15,20 @@ export interface TruncatedLog {
   readonly isRecovered: boolean;
 }
 
+/** An accepted loss gives entries up, so a later epoch may have a shorter log. Indexes compare only within an epoch. */
+interface Position {
+  readonly epoch: number;
+  readonly index: Index;
+}
+
+const emptyLog: Position = { epoch: 0, index: 0 };
+
+function isBefore(a: Position, b: Position): boolean {
+  return a.epoch === b.epoch ? a.index < b.index : a.epoch < b.epoch;
+}
+
 interface ProcessRecord extends Pick<Incarnation, "process" | "boot"> {
-  readonly logs: Map<GroupId, LogExtent>;
+  readonly committed: Map<GroupId, Position>;
   readonly truncatedLogs: Map<GroupId, TruncatedLog>;
   readonly heardAt: Millis;
   /** Estimated from the first report. A delayed later report would make the process look younger than its successor. */
@@ -36,7 +48,7 @@ export class Incarnations {
     if (!isNew && this.seen.at(-1)?.process !== process) this.switches = [...this.switches, now].slice(-switchesMin);
     const known = this.seen.find((other) => other.process === process);
     const latest: ProcessRecord = {
-      ...(known ?? { process, boot, startedAt: now - uptimeMs, logs: new Map(), truncatedLogs: new Map() }),
+      ...(known ?? { process, boot, startedAt: now - uptimeMs, committed: new Map(), truncatedLogs: new Map() }),
       heardAt: now,
     };
     this.seen = [...others, latest].slice(-processesMax);
@@ -61,24 +73,29 @@ export class Incarnations {
 
   /** The last committed entry of the group that any process has had on disk since the last repair. */
   committedIndexOf(group: GroupId): Index {
-    return this.committedAmong(this.seen, group);
+    return this.committedAmong(this.seen, group).index;
   }
 
   /** A repair has compared the logs with {@link committedIndexOf}, and an accepted loss has given the entries up. */
-  private committedAmong(processes: readonly ProcessRecord[], group: GroupId): Index {
+  private committedAmong(processes: readonly ProcessRecord[], group: GroupId): Position {
     const latestBoot = this.seen.at(-1)?.boot ?? 0;
     const sinceRepair = processes.filter(({ boot }) => latestBoot - boot < skippedBoots);
-    return Math.max(0, ...sinceRepair.map(({ logs }) => logs.get(group)?.[2] ?? 0));
+    return sinceRepair
+      .map(({ committed }) => committed.get(group) ?? emptyLog)
+      .reduce((a, b) => (isBefore(a, b) ? b : a), emptyLog);
   }
 
   private compareLogs(latest: ProcessRecord, logs: readonly LogExtent[]): void {
     const { predecessors } = this;
-    for (const extent of logs) {
-      const [group, startIndex, durableIndex] = extent;
-      const previouslyCommitted = this.committedAmong(predecessors, group);
-      latest.logs.set(group, extent);
-      if (startIndex < previouslyCommitted)
-        latest.truncatedLogs.set(group, { group, isRecovered: durableIndex >= previouslyCommitted });
+    // An accepted loss in `default` may have given up the creation of a space, whose id a later space then gets.
+    const directoryEpoch = logs.find(([group]) => group === 0)?.[3] ?? 0;
+    const sinceEpoch = predecessors.filter(({ committed }) => (committed.get(0)?.epoch ?? 0) >= directoryEpoch);
+    for (const [group, startIndex, durableIndex, startEpoch = 0, durableEpoch = 0] of logs) {
+      const previouslyCommitted = this.committedAmong(startIndex === 0 ? sinceEpoch : predecessors, group);
+      const durable = { epoch: durableEpoch, index: durableIndex };
+      latest.committed.set(group, durable);
+      if (isBefore({ epoch: startEpoch, index: startIndex }, previouslyCommitted))
+        latest.truncatedLogs.set(group, { group, isRecovered: !isBefore(durable, previouslyCommitted) });
       else latest.truncatedLogs.delete(group);
     }
   }

@@ -7,9 +7,18 @@ import {
   manualAlarmPrefix,
   stopsNode,
 } from "../../lib/alarms.ts";
+import { epochOf } from "../../lib/epoch.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { Clock, Node, NodeHealth, Retention, Room } from "../../store/groups/mod.ts";
-import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, type NodeId } from "../../raft/mod.ts";
+import {
+  type Entry,
+  type EntryId,
+  type GroupId,
+  type HealthReport,
+  membersOf,
+  type Millis,
+  type NodeId,
+} from "../../raft/mod.ts";
 import type { Quarantine } from "../../storage/mod.ts";
 import { isSame, logAlarmChanges, without } from "./alarm_log.ts";
 import { Capacity, type Resources } from "./capacity.ts";
@@ -20,7 +29,7 @@ import { transferGroupsIfStalled, transferSpacesIfStale } from "./handovers.ts";
 import { HashCheck } from "./hash_check.ts";
 import { Incarnations } from "./incarnations.ts";
 import { healthNotes } from "./notes.ts";
-import { decodeReport, encodeReport, type HashSample, type Report } from "./report.ts";
+import { decodeReport, encodeReport, type HashSample, type LogExtent, type Report } from "./report.ts";
 
 export interface MonitorOptions extends Resources {
   readonly transport: GuardedTransport;
@@ -79,7 +88,7 @@ export class HealthMonitor implements NodeHealth {
   private readonly responseBytes = new WeakMap<object, number>();
   private readonly startedAt: Millis;
   /** The end of each log at startup. */
-  private readonly startIndexes: ReadonlyMap<GroupId, number>;
+  private readonly startEnds: ReadonlyMap<GroupId, EntryId>;
   private memoryLimitReadAt: Millis;
   /** For the groups that this node leads: by group, and by list of members, because each takes a pass over all groups. */
   private readonly rooms = new Map<GroupId | string, Room>();
@@ -97,7 +106,7 @@ export class HealthMonitor implements NodeHealth {
     this.forgotten = new ForgottenWrites(node);
     this.startedAt = this.memoryLimitReadAt = options.clock.now();
     this.lastTick = { at: this.startedAt, runningTime: 0 };
-    this.startIndexes = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.lastIndex]));
+    this.startEnds = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.last]));
     this.quarantine = options.quarantine;
     options.transport.onReport = (message) => this.receive(message);
     options.transport.onReporterDown = (id) => this.expire(id);
@@ -287,10 +296,7 @@ export class HealthMonitor implements NodeHealth {
       process: options.process,
       boot: node.boot,
       uptimeMs: Math.ceil(options.clock.now() - this.startedAt),
-      logs: loggedGroups.map((group) => {
-        const { commitIndex, stableIndex } = node.inspect(group).log;
-        return [group, this.startIndexes.get(group) ?? 0, Math.min(commitIndex, stableIndex)];
-      }),
+      logs: loggedGroups.map((group) => this.extentOf(group)),
       pairs: this.forgotten.pairsAmong(loggedGroups),
       alarms: this.raised,
       stalls: this.stalls.own,
@@ -317,6 +323,15 @@ export class HealthMonitor implements NodeHealth {
     } as const;
     const receivers = node.servers.filter(({ id }) => id !== node.id);
     options.transport.send(receivers.map(({ id }) => ({ ...message, to: id })));
+  }
+
+  private extentOf(group: GroupId): LogExtent {
+    const { log } = this.node.inspect(group);
+    const start = this.startEnds.get(group) ?? { index: 0, term: 0 };
+    const durableIndex = Math.min(log.commitIndex, log.stableIndex);
+    // While a snapshot replaces the log, the term of that entry is unknown. Too low an epoch raises no alarm later.
+    const durableTerm = durableIndex < log.compacted.index ? 0 : log.termAt(durableIndex);
+    return [group, start.index, durableIndex, epochOf(start.term), epochOf(durableTerm)];
   }
 
   private receive({ from, directory, payload }: HealthReport): void {

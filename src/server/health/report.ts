@@ -5,8 +5,17 @@ import type { GroupId, Index, Millis, NodeId } from "../../raft/mod.ts";
 
 export type HashSample = readonly [group: GroupId, index: Index, hash: string];
 
-/** The end of a group's log at startup, and the last committed entry that is on the node's disk. */
-export type LogExtent = readonly [group: GroupId, startIndex: Index, durableIndex: Index];
+/**
+ * The end of a group's log at startup, and the last committed entry that is on the node's disk, each with its epoch.
+ * Compatibility (0.7.0): a peer sends no epochs, and its logs have none.
+ */
+export type LogExtent = readonly [
+  group: GroupId,
+  startIndex: Index,
+  durableIndex: Index,
+  startEpoch?: number,
+  durableEpoch?: number,
+];
 
 /** A node whose disk completes no write, and for how long that has been so. */
 export type Stall = readonly [node: NodeId, stalledMs: Millis];
@@ -79,7 +88,10 @@ function isReport(value: unknown): value is Report {
   return (
     ["process", "boot", "uptimeMs"].every((name) => typeof value[name] === "number") &&
     optionalNumbers.every((name) => ["number", "undefined"].includes(typeof value[name])) &&
-    every("logs", (extent) => hasTypes(extent, ["number", "number", "number"])) &&
+    every(
+      "logs",
+      (extent) => Array.isArray(extent) && extent.length >= 3 && extent.every((field) => typeof field === "number"),
+    ) &&
     every("alarms", (alarm) => isRecord(alarm) && hasTypes([alarm["node"], alarm["message"]], ["number", "string"])) &&
     every("hashes", (sample) => hasTypes(sample, ["number", "number", "string"])) &&
     every("stalls", (stall) => hasTypes(stall, ["number", "number"])) &&

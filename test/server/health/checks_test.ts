@@ -130,6 +130,28 @@ test("a shorter log in any space indicates a rollback until it is refilled or th
   expect(report({ process: 3, boot: 1007, logs: [[7, 8, 8]] })).toEqual([]);
 });
 
+const epoch = 2e15;
+
+test("a shorter log of a later epoch is no rollback, but a longer log of an earlier epoch is", () => {
+  const seen = afterRestart({ logs: [[0, 6, 8, 0, epoch]] });
+  expect([seen.truncatedLogs, seen.committedIndexOf(0)]).toEqual([[{ group: 0, isRecovered: true }], 8]);
+  seen.add({ ...first, process: 3, boot: 7, logs: [[0, 8, 8, epoch, epoch]] }, 3000);
+  expect(seen.truncatedLogs).toEqual([]);
+  seen.add({ ...first, process: 4, boot: 8, logs: [[0, 40, 40, 0, 0]] }, 4000);
+  expect(seen.truncatedLogs).toEqual([{ group: 0, isRecovered: false }]);
+});
+
+test("a new space is not compared with a space of the same id whose creation an accepted loss has given up", () => {
+  const truncatedLogs = (startIndex: number) =>
+    afterRestart({
+      logs: [
+        [0, 8, 9, epoch, epoch],
+        [7, startIndex, 0, 0, 0],
+      ],
+    }).truncatedLogs;
+  expect([truncatedLogs(0), truncatedLogs(5)]).toEqual([[], [{ group: 7, isRecovered: false }]]);
+});
+
 test("a process is compared with all of its predecessors", () => {
   for (const row of combinations({ boot: [4, 5, 6], start: [39, 40], durable: [39, 40] })) {
     const { boot, start, durable } = row;

@@ -106,6 +106,17 @@ test("P18 the evidence of a peer stops a sole voter, unless it concerns an earli
   expect(health.status().alarms[0].message).toMatch(/in space solo .* has no other voter/);
 });
 
+test("P18 the evidence of a peer gives no floor to a space that is created after the refill", () => {
+  const { cluster, node, receive } = scene({}, new SpacesCluster({ nodes: 3 }));
+  receive(2, { truncated: [1] });
+  cluster.until(() => node.inspect(0).floor === null);
+  cluster.settle();
+  const later = cluster.create("later", [1, 2, 3]);
+  cluster.putIn(later, "key", "value");
+  receive(2, { truncated: [1], logs: [[later, 0, node.inspect(later).log.lastIndex + 1]] });
+  expect(node.inspect(later).floor).toBeNull();
+});
+
 test("P18 a quarantined old copy does not lead a space of which it is the only voter", () => {
   const { cluster, node, receive } = scene({}, new SpacesCluster({ nodes: 3 }));
   const solo = cluster.create("solo", [1]);
@@ -169,9 +180,25 @@ test("a report covers only the entries that are both committed and on this node'
     if (delay === "disk") cluster.disk(1).autoComplete = false;
     else for (const id of [2, 3]) cluster.network.block(id, 1);
     cluster.put(node, "key", "value");
-    expect(nextReport().logs[0]).toEqual([0, before, before]);
+    expect(nextReport().logs[0]).toEqual([0, before, before, 0, 0]);
     expect(delay === "disk" ? log.commitIndex : log.stableIndex).toBe(before + 1);
   }
+});
+
+test("P19 a report has the epochs of a log, and the commits of an earlier epoch raise no floor", () => {
+  const epoch = 2e15;
+  const cluster = new PolicyCluster();
+  const route = { group: 0, from: 2, to: 1, directory: 2 };
+  cluster.transports
+    .get(1)
+    .onMessage({ kind: "HeartbeatResponse", ...route, term: epoch, round: 0, session: 0, boot: 1 });
+  cluster.until(() => cluster.node(1).inspect(0).log.committed.term > epoch);
+  cluster.settle();
+  const { node, receive, nextReport } = scene({}, cluster);
+  const { lastIndex } = node.inspect(0).log;
+  expect(nextReport().logs[0]).toEqual([0, lastIndex, lastIndex, epoch, epoch]);
+  receive(2, { truncated: [1], logs: [[0, 0, lastIndex + 50, 0, 0]] });
+  expect(node.inspect(0).floor).toMatchObject({ term: Infinity, index: 0 });
 });
 
 test("while large work runs near the limit, garbage is collected long before the next report", () => {
