@@ -190,6 +190,46 @@ export const forgettingMutants: readonly Mutant[] = [
     scenario: { file: "test/server/health/monitor_test.ts", title: "also after the refill" },
   },
   {
+    ...mutant("forgetting: unknown floor, and its request confirms the leader", {
+      file: "src/raft/read_index.ts",
+      find: "!forFloor && remembersVotes",
+      replace: "remembersVotes",
+    }),
+    scenario: { file: "test/raft/rules_read_requests_test.ts", title: "an unknown floor confirms no leader" },
+  },
+  {
+    ...mutant("forgetting: unknown floor ends with an ordinary read", {
+      file: "src/raft/raft.ts",
+      find: "if (message.forFloor === true) onLeaderConfirmed",
+      replace: "if (state.floor !== null) onLeaderConfirmed",
+    }),
+    scenario: { file: "test/raft/rules_floor_test.ts", title: "neither an earlier append nor an ordinary read" },
+  },
+  {
+    ...mutant("forgetting: unknown floor keeps a stale term", {
+      file: floors,
+      find: "if (term > state.term) becomeFollower",
+      replace: "if (false) becomeFollower",
+    }),
+    scenario: { file: "test/raft/rules_floor_test.ts", title: "asks a leader in that leader's term" },
+  },
+  {
+    ...mutant("forgetting: stale evidence from an earlier epoch", {
+      file: "src/server/health/incarnations.ts",
+      find: "a.epoch === b.epoch ? a.index < b.index : a.epoch < b.epoch",
+      replace: "a.index < b.index",
+    }),
+    scenario: { file: "test/server/health/checks_test.ts", title: "a shorter log of a later epoch is no rollback" },
+  },
+  {
+    ...mutant("forgetting: stale evidence gives a floor to a later space", {
+      file: reports,
+      find: "floor?.term === Infinity && committed",
+      replace: "committed",
+    }),
+    scenario: { file: "test/server/health/monitor_test.ts", title: "a space that is created after the refill" },
+  },
+  {
     ...mutant("forgetting: a repair ignores what the peers have seen", {
       file: "src/recovery/repair.ts",
       find: ", ...commits.map(({ index }) => index)",
@@ -225,7 +265,7 @@ export const forgettingMutants: readonly Mutant[] = [
   {
     ...mutant("forgetting: unknown floor follows a deposed leader", {
       file: floors,
-      find: "if (floor?.term !== Infinity || floor.partner === leader) return false;",
+      find: "if (floor?.term !== Infinity) return false;",
       replace: "if (floor?.term !== -1) return false;",
     }),
     faults: ["deposed-leaders"],
@@ -262,8 +302,8 @@ export const forgettingMutants: readonly Mutant[] = [
   }),
   acceptedLoss("floor ends before the election", {
     file: floors,
-    find: "epoch === undefined ? isUpToDate(last, state.floor) : last.term >= epoch",
-    replace: "isUpToDate(last, state.floor)",
+    find: "floor.epoch === undefined ? isUpToDate(last, floor) : last.term >= floor.epoch",
+    replace: "isUpToDate(last, floor)",
   }),
   {
     ...mutant("accepted loss: a lost upgrade stays lost", {
