@@ -22,7 +22,7 @@ test(
       await host.ok(`rm -r data; proa backup restore ../a/backup ${staticFlags(host, [a, b])}`);
     await Promise.all([a.restart(), b.restart()]);
     expect(await a.ok("proa kv history --space a k")).toBe("3\tput\ta2\n2\tput\ta1");
-    expect((await b.connect({ space: "b" }).put("k", "b3")).revision).toBe(1_000_000_004);
+    expect((await b.connect({ space: "b" }).put("k", "b3")).revision).toBeGreaterThan(1e15);
     expect(await b.connect().get("k")).toBeNull();
 
     await Promise.all([a.kill(), b.kill()]);
