@@ -9,6 +9,13 @@ function stranded(name: string, ...edits: readonly Edit[]): Mutant {
   return { ...wholeMutant(`departure: ${name}`, ...edits), faults: ["strandings"] };
 }
 
+function tested(name: string, title: string, edit: Edit): Mutant {
+  return {
+    ...wholeMutant(`departure: ${name}`, edit),
+    scenario: { file: "test/protocols/etcd/stranded_waiters_test.ts", title },
+  };
+}
+
 export const departureMutants: readonly Mutant[] = [
   stranded("the transaction of Mutex reads its queue in a second step", {
     file: "src/protocols/etcd/txn.ts",
@@ -52,13 +59,43 @@ export const departureMutants: readonly Mutant[] = [
   }),
   stranded("a call with an unknown outcome keeps its key", {
     file: contenders,
-    find: "departure.postpone(() => send().then(joinedBy));",
-    replace: "void departure;",
+    find: "departure.postpone(own.lease, find);",
+    replace: "void [departure, find];",
   }),
   stranded("a repeated call keeps its key", {
     file: contenders,
-    find: 'isExclusive ||= turn === "waiting" && mayOwnVersion;',
-    replace: "void mayOwnVersion;",
+    find: "const isMarked = before !== null;",
+    replace: "const isMarked = before !== null && isOvertaken;",
+  }),
+  stranded("a call deletes the key that a Mutex has created", {
+    file: contenders,
+    find: "isCallMark(annotation) && mayMark",
+    replace: "(isCallMark(annotation) || mayMark)",
+  }),
+  stranded("a call deletes the key that a Mutex has adopted", {
+    file: "src/protocols/etcd/adoption.ts",
+    find: "if (!isCallMark(annotation)) return result;",
+    replace: "if (!isCallMark(annotation) || state.version > 0) return result;",
+  }),
+  tested("the attempts never end", "after a number of attempts", {
+    file: departure,
+    find: "left > 0 && ",
+    replace: "",
+  }),
+  tested("the attempts outlast the lease", "once its lease is revoked", {
+    file: departure,
+    find: ".lease !== null;",
+    replace: ".lease !== undefined;",
+  }),
+  tested("the attempts take the version of an earlier call for their own", "never learns its outcome keeps the key", {
+    file: contenders,
+    find: "state.modRevision <= acknowledgedRevision",
+    replace: "acknowledgedRevision < 0",
+  }),
+  tested("the attempts delete an oldest key without a mark", "keeps the oldest key", {
+    file: departure,
+    find: "isExclusive: key.isMarked",
+    replace: "isExclusive: key.isExclusive",
   }),
   stranded("a lock is granted on the version of another call", {
     file: contenders,

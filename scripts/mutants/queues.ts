@@ -106,7 +106,7 @@ export const queueMutants: readonly Mutant[] = [
   }),
   wholeMutant("queue: a cancelled call of etcd keeps its key", {
     file: "src/protocols/etcd/contenders.ts",
-    find: "await unlessUnavailable(departure.begin(own, { isCancelled }));",
+    find: "await unlessUnavailable(departure.begin(waiter, { isCancelled }));",
     replace: "void isCancelled;",
   }),
   wholeMutant("queue: a range of etcd ignores its highest create revision", {

@@ -3,16 +3,19 @@ import { ByteReader } from "../../lib/byte_reader.ts";
 import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import {
+  type Annotation,
   type CommandResult,
   type Comparison,
   type GetResponse,
   leaseError,
   readGetResponse,
   readHistoryResponse,
+  readLastWriteResponse,
   readRangeResponse,
   readTxnResult,
   writeGet,
   writeHistory,
+  writeLastWriteQuery,
   writeRange,
   writeTxn,
 } from "../../wire/mod.ts";
@@ -31,6 +34,18 @@ export function done(result: CommandResult): CommandResult {
 
 export async function readKey(store: StoreAccess, key: Uint8Array): Promise<GetResponse> {
   return readGetResponse(await store.read((writer) => writeGet(writer, key), 1));
+}
+
+/** Also returns the annotation of the key's last write. */
+export async function readAnnotatedKey(
+  store: StoreAccess,
+  key: Uint8Array,
+): Promise<GetResponse & { readonly annotation: Annotation | null }> {
+  const responses = await store.read((writer) => {
+    writeGet(writer, key);
+    writeLastWriteQuery(writer, { key, revision: null });
+  }, 2);
+  return { ...readGetResponse(responses), annotation: readLastWriteResponse(responses).annotation };
 }
 
 /** The store's revision, including all acknowledged writes. Needs no permission, because the queried range is empty. */
@@ -55,7 +70,7 @@ export async function runIf(
   compare: readonly Comparison[],
   then: Uint8Array,
 ): Promise<number | null> {
-  return revisionIfSucceeded(await store.once((writer) => writeTxn(writer, { compare, then, else: noBytes }))());
+  return revisionIfSucceeded(await store.once((writer) => writeTxn(writer, { compare, then, else: noBytes })).run());
 }
 
 /** The revision of a transaction; null if a comparison has failed. Throws the error of a failed command. */

@@ -58,7 +58,8 @@ export async function runSwap(store: StoreAccess, { put, ifRevision, readsOnConf
   }
 }
 
-function expectedRevision(compare: Compare): number | null {
+/** The mod revision that a comparison requires; 0 for a missing key. Null for any other comparison. */
+export function expectedRevision(compare: Compare): number | null {
   if (compareResults[compare.result] !== "EQUAL") return null;
   const target = compareTargets[compare.target];
   if (target === "MOD") return compare.mod_revision < 0 ? null : compare.mod_revision;
@@ -72,6 +73,6 @@ function isPlainGet(range: RangeRequest | null, key: Uint8Array): boolean {
   return Object.values(range).every((field) => field === 0 || field === false || field instanceof Uint8Array);
 }
 
-function selectsOnly(selection: Compare | RangeRequest, key: Uint8Array): boolean {
+export function selectsOnly(selection: Compare | RangeRequest, key: Uint8Array): boolean {
   return selection.range_end.length === 0 && Buffer.compare(selection.key, key) === 0;
 }

@@ -4,8 +4,9 @@
  *
  * That deletion can be delayed until the client has called again with the same lease, and holds the lock. A call that finds
  * its key therefore writes it again, and a deletion applies only to the version that its own call has written. The key may also
- * be that of a holder, so such a call deletes its version only if the key had to wait after the write. An earlier call with the
- * same lease may still get its turn. It then writes the key once more, so that no lock is granted on the version of another call.
+ * be that of a holder or of a `Mutex`, so such a call owns its version only if it replaces a marked version (call_marks.ts) while
+ * an older key exists. An earlier call with the same lease may still get its turn. It then writes the key once more, so that no
+ * lock is granted on the version of another call.
  *
  * A retry can also overtake the cancelled call, which would then write last and delete the retry's key. A call that another
  * write has overtaken therefore checks its client again, and no call writes an existing key while its client may be gone.
@@ -19,6 +20,7 @@ import { compareBytes, successor } from "../../lib/key_order.ts";
 import { mark } from "../../lib/simulation.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
+import { ownCaller } from "../../service/access/access.ts";
 import { groupZero } from "../../service/group.ts";
 import type { KeyPermission } from "../../service/keys/authorize_keys.ts";
 import {
@@ -28,13 +30,15 @@ import {
   readTurnResponse,
   type Turn,
   type TurnQuery,
+  writeAnnotated,
   writeGet,
   writePut,
   writeTurnQuery,
   writeTxn,
 } from "../../wire/mod.ts";
+import { isCallMark } from "./call_marks.ts";
 import { ClientLiveness } from "./client_liveness.ts";
-import { done, readKey, revisionIfSucceeded, runIf } from "./commands.ts";
+import { done, readAnnotatedKey, readKey, revisionIfSucceeded, runIf } from "./commands.ts";
 import type { EtcdContext } from "./context.ts";
 import { Departure, type WrittenKey } from "./departure.ts";
 import { EtcdError } from "./errors.ts";
@@ -43,7 +47,15 @@ import { leaseOf, noBytes } from "./key_values.ts";
 import { grant } from "./lease_service.ts";
 import { holdWaiter } from "./open_calls.ts";
 import type { Id } from "./proto/schema.ts";
-import { keyIn, NodeUnavailableError, positionOf, queueOf, turnQueryOf } from "./queue_keys.ts";
+import {
+  keyIn,
+  NodeUnavailableError,
+  positionOf,
+  predecessorOf,
+  queueOf,
+  stillQueued,
+  turnQueryOf,
+} from "./queue_keys.ts";
 import type { RpcCall } from "./rpc.ts";
 import type { Append, StoreAccess } from "./store_access.ts";
 
@@ -134,13 +146,9 @@ async function waitOrLeave(call: RpcCall, waiter: Joined, { liveness, departure 
     unavailable.resolve("waiting");
   });
   const unlessUnavailable = <T>(step: Promise<T>): Promise<T | "waiting"> => Promise.race([unavailable.promise, step]);
-  // Compatibility (0.7.0): its nodes grant a lock on the version of another call.
-  const mayOwnVersion = context.service.node.view(groupZero).level >= featureLevels.queues;
-  let { isExclusive } = waiter;
   const wait = async (): Promise<Turn> => {
     // The holder may call again, and then needs no poll, for which the node may have no room.
-    let turn = isExclusive ? "waiting" : await readTurn(context.store, query);
-    isExclusive ||= turn === "waiting" && mayOwnVersion;
+    let turn = waiter.isExclusive ? "waiting" : await readTurn(context.store, query);
     while (turn === "waiting" && !liveness.isDisconnected) turn = await awaitTurn(call, query, liveness);
     return turn === "held" && !liveness.isDisconnected ? secureKey(context, waiter) : turn;
   };
@@ -150,9 +158,8 @@ async function waitOrLeave(call: RpcCall, waiter: Joined, { liveness, departure 
   } finally {
     if (liveness.isDisconnected) turn = "waiting";
     const isCancelled = liveness.isDisconnected && liveness.failure === null;
-    const own = { ...waiter, isExclusive };
-    if (node.isUnavailable) departure.postpone(() => Promise.resolve(own));
-    else if (turn === "waiting") await unlessUnavailable(departure.begin(own, { isCancelled }));
+    if (node.isUnavailable) departure.postpone(waiter.lease, () => Promise.resolve(waiter));
+    else if (turn === "waiting") await unlessUnavailable(departure.begin(waiter, { isCancelled }));
   }
   return turn;
 }
@@ -182,31 +189,24 @@ async function enqueue(call: RpcCall, contender: Contender, { liveness, departur
   const lease = requested === 0 ? (await grant(context, { TTL: ttl, ID: 0 })).ID : requested;
   const key = keyIn(name, lease.toString(16));
   const put = { key, value: value ?? noBytes, lease: leaseOf(lease) };
-  /** If the outcome stays unknown, the call fails, and its departure finds out later what it has written. */
-  const write = async (
-    append: Append,
-    joinedBy: (result: CommandResult) => Joined | null,
-    { mayRepeatLate = true } = {},
-  ) => {
-    const send = store.once(append);
-    const result = await send().catch((error: unknown) => {
-      const isUnknown = error instanceof ProaError && error.applied !== "no";
-      if (isUnknown && mayRepeatLate) departure.postpone(() => send().then(joinedBy));
-      throw error;
-    });
-    return { result, joined: joinedBy(result) };
-  };
-  const createdBy = (result: CommandResult): Joined | null => {
-    if (result.status === "preconditionFailed") return null;
-    const { revision } = done(result);
-    const version = { revision, modRevision: revision, value: put.value };
-    return { name, key, lease, ...version, isExclusive: true, hasReplacedValue: false };
-  };
+  // Compatibility (0.7.0): its nodes grant a lock on the version of another call, and let a `Mutex` adopt it.
+  const mayMark = context.service.node.view(groupZero).level >= featureLevels.queues;
+  const own = { name, key, lease };
+  const write = (append: Append, isMarked: boolean): Promise<CommandResult> =>
+    isMarked ? writeMarked(store, append, { ...own, departure }) : store.once(append).run();
   let isOvertaken = false;
   for (const retry = store.retries(); ; retry()) {
-    const created = await write((writer) => writePut(writer, { ...put, ifRevision: 0 }), createdBy);
-    if (created.joined !== null) return created.joined;
-    const { state } = await readKey(store, key);
+    const created = await write((writer) => writePut(writer, { ...put, ifRevision: 0 }), mayMark);
+    if (created.status !== "preconditionFailed") {
+      const { revision } = done(created);
+      const version = { revision, modRevision: revision, value: put.value };
+      return { ...own, ...version, isExclusive: true, isMarked: mayMark, hasReplacedValue: false };
+    }
+    const { state, annotation } = await readAnnotatedKey(store, key);
+    const before =
+      state !== null && isCallMark(annotation) && mayMark && !isOvertaken
+        ? await predecessorOf(store, turnQueryOf({ ...own, revision: state.createRevision }))
+        : null;
     const hasWaited = await liveness.resolveDoubt(call);
     if (liveness.isDisconnected) return null; // the key may be that of a retry
     if (state === null || hasWaited) continue;
@@ -214,24 +214,48 @@ async function enqueue(call: RpcCall, contender: Contender, { liveness, departur
     // that of the read, because a busy node may handle that response before a cancellation that came earlier.
     const condition =
       !isOvertaken || (value === null && state.value.length > 0)
-        ? ({ target: "mod_revision", operand: created.result.modRevision } as const)
+        ? ({ target: "mod_revision", operand: created.modRevision } as const)
         : ({ target: "create_revision", operand: state.createRevision } as const);
     const newValue = value ?? state.value;
     const then = written(writePut, { ...put, value: newValue, ifRevision: null });
-    const rewrittenBy = (result: CommandResult): Joined | null => {
-      const modRevision = revisionIfSucceeded(result);
-      if (modRevision === null) return null;
+    const isMarked = before !== null;
+    const compare = [{ key, relation: "=", ...condition } as const, ...(isMarked ? [stillQueued(before)] : [])];
+    const modRevision = revisionIfSucceeded(
+      await write((writer) => writeTxn(writer, { compare, then, else: noBytes }), isMarked),
+    );
+    if (modRevision !== null) {
       const version = { revision: state.createRevision, modRevision, value: newValue };
       const hasReplacedValue = compareBytes(newValue, state.value) !== 0;
-      return { name, key, lease, ...version, isExclusive: false, hasReplacedValue };
-    };
-    const compare = [{ key, relation: "=", ...condition }] as const;
-    const { joined } = await write((writer) => writeTxn(writer, { compare, then, else: noBytes }), rewrittenBy, {
-      mayRepeatLate: condition.target === "mod_revision", // any other write could replace the version of a retry
-    });
-    if (joined !== null) return joined;
+      return { ...own, ...version, isExclusive: isMarked, isMarked, hasReplacedValue };
+    }
     isOvertaken = true;
   }
+}
+
+/** If the outcome stays unknown, the call fails, and its departure later looks for the mark. */
+async function writeMarked(
+  store: StoreAccess,
+  append: Append,
+  { departure, ...own }: Pick<WrittenKey, "name" | "key" | "lease"> & Pick<Attempt, "departure">,
+): Promise<CommandResult> {
+  const callMark = store.marks.take();
+  // Earlier writes with this mark are acknowledged.
+  const { acknowledgedRevision } = store;
+  const command = store.once((writer) => writeAnnotated(writer, written(append), callMark));
+  const find = async (): Promise<WrittenKey | null> => {
+    await command.fence();
+    const { state, annotation } = await readAnnotatedKey(store.as(ownCaller), own.key);
+    if (state === null || annotation?.message !== callMark.message || state.modRevision <= acknowledgedRevision)
+      return null;
+    const { createRevision: revision, modRevision, value } = state;
+    return { ...own, revision, modRevision, value, isExclusive: true, isMarked: true };
+  };
+  const result = await command.run().catch((error: unknown) => {
+    if (error instanceof ProaError && error.applied !== "no") departure.postpone(own.lease, find);
+    throw error;
+  });
+  store.marks.release(callMark);
+  return result;
 }
 
 /** A contender reads the whole queue and writes its own key. The key for a new lease can end in any hexadecimal ID. */

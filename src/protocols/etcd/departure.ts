@@ -1,29 +1,38 @@
 /**
  * Takes the key of a failed or cancelled call out of its queue. The key would otherwise take the lock for a client that no
- * longer waits, so a node that cannot delete it now does so as soon as it is available again.
+ * longer waits, so a node that cannot delete it now does so as soon as it is available again. A key with which another client
+ * may hold the lock stays until its lease ends.
  */
 import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { compareBytes } from "../../lib/key_order.ts";
 import { mark } from "../../lib/simulation.ts";
 import { ownCaller } from "../../service/access/access.ts";
-import { type Comparison, writeDelete } from "../../wire/mod.ts";
+import { type Comparison, readLeaseResponse, writeDelete, writeLeaseQuery } from "../../wire/mod.ts";
 import { readKey, runIf } from "./commands.ts";
 import type { EtcdContext } from "./context.ts";
 import { EtcdError } from "./errors.ts";
-import { predecessorOf, turnQueryOf } from "./queue_keys.ts";
+import { leaseOf, noBytes } from "./key_values.ts";
+import type { Id } from "./proto/schema.ts";
+import { predecessorOf, stillQueued, turnQueryOf } from "./queue_keys.ts";
 import type { StoreAccess } from "./store_access.ts";
+
+/** Each attempt follows a successful read, so an outage uses up none. */
+const lateAttemptsMax = 30;
 
 /** The version of a key that a call has written. */
 export interface WrittenKey {
   readonly name: Uint8Array;
   readonly key: Uint8Array;
+  readonly lease: Id;
   /** The revision that created the key. */
   readonly revision: number;
   readonly modRevision: number;
   readonly value: Uint8Array;
   /** Whether no other call can have got the lock with this version. */
   readonly isExclusive: boolean;
+  /** Whether a `Mutex` would have replaced this version too; see call_marks.ts. */
+  readonly isMarked: boolean;
 }
 
 export class Departure {
@@ -35,21 +44,29 @@ export class Departure {
   /** Resolves after the first attempt, for which the client of a failed call waits. */
   async begin(key: WrittenKey, { isCancelled }: { readonly isCancelled: boolean }): Promise<void> {
     const first = this.attempt(() => this.remove(key, { expectsRetry: false }));
-    const again = (): Promise<void> => this.remove(key, { expectsRetry: !isCancelled });
-    this.ended = first.then((isDone) => (isDone ? undefined : this.repeat(again)));
+    this.ended = first.then((isDone) =>
+      isDone ? undefined : this.repeat(key.lease, () => Promise.resolve(key), { expectsRetry: !isCancelled }),
+    );
     await first;
   }
 
-  /** For a call whose node is unavailable. `find` resolves to null if the call has written nothing. */
-  postpone(find: () => Promise<WrittenKey | null>): void {
-    this.ended = this.repeat(async () => {
-      const key = await find();
-      if (key !== null) await this.remove(key, { expectsRetry: true });
-    });
+  /** For a call whose node is unavailable. `find` resolves to null if the key has no version of this call. */
+  postpone(lease: Id, find: () => Promise<WrittenKey | null>): void {
+    this.ended = this.repeat(lease, find, { expectsRetry: true });
   }
 
-  private async repeat(step: () => Promise<void>): Promise<void> {
-    while (await this.context.store.availability.recovery()) {
+  private async repeat(
+    lease: Id,
+    find: () => Promise<WrittenKey | null>,
+    options: { readonly expectsRetry: boolean },
+  ): Promise<void> {
+    const { store } = this.context;
+    const step = async (): Promise<void> => {
+      const key = (await hasLease(store.as(ownCaller), lease)) ? await find() : null;
+      // The client has had time to take the lock with a `Mutex`.
+      if (key !== null) await this.remove({ ...key, isExclusive: key.isMarked }, options);
+    };
+    for (let left = lateAttemptsMax; left > 0 && (await store.availability.recovery()); left--) {
       mark("etcd: key of a failed call deleted later");
       if (await this.attempt(step)) return;
     }
@@ -78,6 +95,11 @@ export class Departure {
   }
 }
 
+async function hasLease(store: StoreAccess, lease: Id): Promise<boolean> {
+  const query = { id: leaseOf(lease), limit: 1, start: noBytes };
+  return readLeaseResponse(await store.read((writer) => writeLeaseQuery(writer, query), 1)).lease !== null;
+}
+
 /** `expectsRetry`: the client has received an error, so any later version is probably that of its next call. */
 async function deleteKey(
   store: StoreAccess,
@@ -95,12 +117,6 @@ async function deleteKey(
     if (state.modRevision !== modRevision && (expectsRetry || compareBytes(state.value, own.value) === 0)) return;
     const before = await predecessorOf(store, turnQueryOf(own));
     if (before === null) return;
-    const waits = {
-      key: before.key,
-      target: "create_revision",
-      relation: "=",
-      operand: before.create_revision,
-    } as const;
-    if ((await runIf(store, [writtenAt(state.modRevision), waits], remove)) !== null) return;
+    if ((await runIf(store, [writtenAt(state.modRevision), stillQueued(before)], remove)) !== null) return;
   }
 }

@@ -4,18 +4,22 @@ import { ByteWriter, written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { mark } from "../../lib/simulation.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
+import { ownCaller } from "../../service/access/access.ts";
 import type { Caller } from "../../service/access/caller.ts";
 import { type CallTemplate, Coalescer } from "../../service/coalescer.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import {
   type CommandResult,
+  fingerprintOf,
   isResponseSince,
   noBytes,
   onceStatusError,
   readResult,
   writeOnce,
+  writeTxn,
 } from "../../wire/mod.ts";
 import { AvailabilityProbe } from "./availability.ts";
+import { CallMarks } from "./call_marks.ts";
 import { etcdError } from "./errors.ts";
 import { QueueGate } from "./queue_gate.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
@@ -31,6 +35,14 @@ export type Append = (writer: ByteWriter) => void;
 /** Called once. The outcome is valid only during the callback. */
 export type Callback<T> = (outcome: T | ProaError) => void;
 
+/** A command with a request id. */
+export interface OnceCommand {
+  /** After an unknown outcome, sends the command again for one more request timeout. */
+  run(): Promise<CommandResult>;
+  /** Ensures that a command with an unknown outcome cannot take effect later. Needs no permission of the client. */
+  fence(): Promise<unknown>;
+}
+
 /** What all clients of one space share on an etcd port. */
 export class SharedAccess {
   /** The newest revision of a write that the port has acknowledged. */
@@ -38,12 +50,14 @@ export class SharedAccess {
   readonly writes: Coalescer;
   readonly queues: QueueGate;
   readonly availability: AvailabilityProbe;
+  readonly marks: CallMarks;
   private readonly gets: Partial<Record<Consistency, Coalescer>> = {};
 
   constructor(readonly service: ServiceContext) {
     this.writes = new Coalescer(service, templateOf("write", "linearizable"));
     this.queues = new QueueGate(service.clock);
     this.availability = new AvailabilityProbe(service);
+    this.marks = new CallMarks((length) => service.platform.randomBytes(length));
   }
 
   getsWith(consistency: Consistency): Coalescer {
@@ -86,6 +100,10 @@ export class StoreAccess {
 
   get availability(): AvailabilityProbe {
     return this.shared.availability;
+  }
+
+  get marks(): CallMarks {
+    return this.shared.marks;
   }
 
   get queues(): QueueGate {
@@ -140,24 +158,21 @@ export class StoreAccess {
     });
   }
 
-  /**
-   * Returns a function like {@link run}, for a caller that must know whether its command took effect. After an unknown outcome,
-   * the command is sent again under the same request id, for one more request timeout. If the outcome is still unknown, another
-   * call of the function can learn it.
-   */
-  once(append: Append): () => Promise<CommandResult> {
+  /** For a caller that must know whether its command took effect. */
+  once(append: Append): OnceCommand {
     const { router, group, platform } = this.service;
     const session = Buffer.from(platform.randomBytes(10)).toString("hex");
-    const id = { born: router.viewOf(group).appliedIndex, session, seq: 1 };
-    const once = { ...id, commands: written(append) };
-    const send = (): Promise<ByteReader> =>
-      this.submit(templateOf("write", "linearizable"), (writer) => writeOnce(writer, once), 1);
-    let unknown: ProaError | null = null;
-    return async () => {
+    const commands = written(append);
+    const origin = { fingerprint: fingerprintOf(commands), owner: 0 };
+    const id = { born: router.viewOf(group).appliedIndex, session, seq: 1, origin };
+    const send = (access: StoreAccess, sent: Uint8Array): Promise<ByteReader> =>
+      access.submit(templateOf("write", "linearizable"), (writer) => writeOnce(writer, { ...id, commands: sent }), 1);
+    const run = async (): Promise<CommandResult> => {
+      let unknown: ProaError | null = null;
       for (let retry: (() => void) | null = null; ; retry ??= this.retries()) {
         try {
           retry?.();
-          const { status, body = noBytes } = readResult(await send());
+          const { status, body = noBytes } = readResult(await send(this, commands));
           if (onceStatusError(status) !== null) break;
           return this.acknowledge(readResult(new ByteReader(body)));
         } catch (error) {
@@ -170,6 +185,10 @@ export class StoreAccess {
       if (unknown !== null) throw unknown;
       return this.run(append); // this node is so far behind that the store takes its id for an evicted one
     };
+    // An empty transaction uses up the id. With the same fingerprint, it counts as a repeat.
+    const fence = (): Promise<unknown> =>
+      send(this.as(ownCaller), written(writeTxn, { compare: [], then: noBytes, else: noBytes }));
+    return { run, fence };
   }
 
   private acknowledge(result: CommandResult): CommandResult {

@@ -2,6 +2,7 @@
  * Checks that each change of the clients' keys, the policy or the settings has its own permitted call, whose user is
  * its author (U2 to U4, I15). A revision of any key has an annotation only if its call has that annotation (I17).
  */
+import { isCallMark } from "../../../protocols/etcd/call_marks.ts";
 import type { Reference } from "../../model/reference.ts";
 import { ViolationError, check } from "../../run/violation.ts";
 import { type CallChecker, type CallRecord, nameOf, runAt } from "./calls.ts";
@@ -41,7 +42,8 @@ export function checkEffects(checker: CallChecker, reference: Reference): void {
     const before = reference.stateAt(position - 1);
     const after = reference.stateAt(position);
     const changesKeys = changesAt(position).some(
-      ({ key, cause, annotation }) => annotation !== null || (key >= firstKey && cause !== "expiry"),
+      ({ key, cause, annotation }) =>
+        (annotation !== null && !isCallMark(annotation)) || (key >= firstKey && cause !== "expiry"),
     );
     if (!changesKeys && before.policy === after.policy && before.settings === after.settings) continue;
     if (assign(position, new Set())) continue;

@@ -4,6 +4,7 @@
  */
 import { asProaError, ProaError } from "../../../lib/errors.ts";
 import type { Random } from "../../../lib/random.ts";
+import { compareTargets } from "../../../protocols/etcd/proto/kv_messages.ts";
 import { defaultSpace, keyBytes } from "../../../wire/mod.ts";
 import { cutOff } from "../../faults/stranding_faults.ts";
 import { happens, pick } from "../../run/random_draws.ts";
@@ -22,7 +23,7 @@ const unknownMs = 15_000;
 const departureMs = 4000;
 
 /** The lock of each situation. Its holder uses a healthy node. */
-const names = ["abandoned", "retried", "inherited", "shared", "unanswered"] as const;
+const names = ["abandoned", "retried", "repeated", "adopted", "borrowed", "shared", "unanswered"] as const;
 type Name = (typeof names)[number];
 
 /** `victim` follows. `settle` resolves to the leader once all nodes follow it. */
@@ -64,10 +65,12 @@ class Scene {
     for (const owner of ["holder", "waiter"] as const)
       leases[owner] = (await session.etcd(healthy, "Lease/LeaseGrant", { TTL: 600 }))["ID"] as number;
     await Promise.all(names.map((name) => this.lock(healthy, name, leases.holder)));
-    await session.etcd(healthy, "KV/Put", { key: keyBytes(this.keyOf("inherited")), lease: leases.waiter });
-    for (const name of ["abandoned", "retried", "inherited"] as const) this.track(name, this.lock(victim, name));
+    await this.joinAsMutex("borrowed");
+    for (const name of ["abandoned", "retried", "repeated", "adopted", "borrowed"] as const)
+      this.track(name, this.lock(victim, name));
     this.track("observer", session.etcdStream(victim, "Election/Observe", [{ name: keyBytes("abandoned") }], Infinity));
-    await cluster.until(() => this.hasKey("abandoned") && this.hasKey("retried"));
+    await cluster.until(() => this.hasKey("abandoned") && this.hasKey("retried") && this.hasKey("repeated"));
+    this.track("repeated again", this.lock(victim, "repeated"));
     await cluster.sleep(1000);
   }
 
@@ -116,12 +119,12 @@ class Scene {
     };
     await checkEnded(failureMs, "unanswered");
     await checkEnded(unknownMs);
-    await Promise.all([this.earlier, this.lock(healthy, "retried")]);
+    await Promise.all([this.earlier, this.lock(healthy, "retried"), this.joinAsMutex("adopted")]);
   }
 
-  /** The key of a failed call is gone, unless another call holds the lock with it. */
+  /** The key of a failed call is gone, unless another call or a `Mutex` holds the lock with it. */
   async checkQueues(): Promise<void> {
-    const held: readonly Name[] = ["retried", "shared"];
+    const held: readonly Name[] = ["retried", "adopted", "borrowed", "shared"];
     await this.cluster.sleep(departureMs);
     for (const name of names) {
       if (held.includes(name)) check(this.hasKey(name), "U6", () => `the holder of ${name} has lost its key`);
@@ -131,6 +134,15 @@ class Scene {
 
   private lock(host: Host, name: Name, lease = this.leases.waiter): Promise<unknown> {
     return this.session.etcd(host, this.method, { name: keyBytes(name), lease });
+  }
+
+  private joinAsMutex(name: Name): Promise<unknown> {
+    const key = keyBytes(this.keyOf(name));
+    return this.session.etcd(this.healthy, "KV/Txn", {
+      compare: [{ key, target: compareTargets.indexOf("CREATE"), create_revision: 0 }],
+      success: [{ request_put: { key, lease: this.leases.waiter } }],
+      failure: [{ request_range: { key } }],
+    });
   }
 
   private track(name: string, call: Promise<unknown>): void {
