@@ -78,6 +78,12 @@ export class EmbeddedCluster extends ProcessCluster {
     await until(`node ${id} leads`, async () => (await this.leader()) === id);
   }
 
+  /** Waits until a confirmed leader has told an embedded node which logs are complete. */
+  async untilFloorIsKnown(id: number): Promise<void> {
+    const { node } = (await this.nodes.get(id)).handle;
+    await until(`node ${id} knows its floor`, () => Number.isFinite(node.inspect(0).floor?.term));
+  }
+
   /** Replaces the applied logs of an embedded node by snapshots. */
   async compactLogs(id: number): Promise<void> {
     const { node } = (await this.nodes.get(id)).handle;

@@ -113,6 +113,7 @@ for (const isOtherBehind of [true, false]) {
       await rollBack(cluster, id);
       cluster.start(id);
       await cluster.alarmsAre(id, [`ROLLBACK ${id}`]);
+      await cluster.untilFloorIsKnown(id);
       await (isOtherBehind ? rollBack(cluster, other) : cluster.kill(other));
       await cluster.kill(leader);
       await cluster.restart(other);
