@@ -101,7 +101,7 @@ export class MachineNode {
     const events = new EventLog({ node: id, boot, space: "default", timeOfDay });
     const adapter = new MachineAdapter(ports.machine, ports.codec, { ...ports, now: ports.workClock ?? now });
     this.group = new Group(
-      { id, group: 0, directory, limits },
+      { id, group: 0, directory, limits, clusterNodes: config.discoveredNodes },
       {
         restored,
         log: storage.reader(0),

@@ -70,6 +70,8 @@ export interface LossRequest extends DirectoryLocation {
   readonly spaceNames: () => Promise<readonly string[]>;
   /** The feature level that the node has recorded outside its log; 0 if there is none. */
   readonly recordedLevel: number;
+  /** Records where the other members serve requests, for the node's next start. Null if the node keeps no such record. */
+  readonly recordPeers: ((addresses: readonly string[]) => void) | null;
   /** Asks the operator, and stops the node if it runs. Throws to cancel. */
   readonly stopNode: (report: LossReport) => Promise<void>;
 }
@@ -94,7 +96,7 @@ export async function acceptLoss(request: LossRequest): Promise<AcceptedLoss> {
   const expected = examineWaits(location, { isRunning: directoryInUse(request) });
   // Without the other members in its log, the node could not even reach them.
   if (expected.waits.some(({ own, isOutgrown }) => own.group === 0 && isOutgrown)) throw outgrownError(location);
-  const surveys = expected.waits.length === 0 ? new Map() : await surveySpaces(request, expected);
+  const surveys: Surveys = expected.waits.length === 0 ? new Map() : await surveySpaces(request, expected);
   const { plans, report } = decide(location, expected, surveys);
   const isBlocked = expected.hasNewerSnapshots || existsSync(dataPath(directory, "repair.incomplete"));
   if (!isBlocked && plans.every(({ kind }) => kind !== "accepted")) return { ...report, old_data: null };
@@ -102,6 +104,8 @@ export async function acceptLoss(request: LossRequest): Promise<AcceptedLoss> {
   return whileHolding(lockDirectory(request), () => {
     const found = examineWaits(location, { isRunning: false });
     const decision = decide(location, found, surveys);
+    const servers = (surveys.get(0)?.reports ?? []).flatMap((other) => other.servers);
+    request.recordPeers?.(servers.flatMap(({ id, service }) => (id === location.id ? [] : service)));
     return { ...decision.report, old_data: rewrite(request, identity, found, decision) };
   });
 }
@@ -163,7 +167,8 @@ function decide(subject: Subject, found: Waits, surveys: Surveys): Decision {
   const responding = surveys.get(0)?.reports ?? [];
   const members = new Set([...found.members, ...responding.flatMap(({ servers }) => servers.map(({ id }) => id))]);
   const others = [...members].filter((member) => member !== id);
-  for (const plan of accepted) if (plan.own.group === 0) rejectUnknownLearner(plan.holder, found, responding);
+  for (const plan of accepted)
+    if (plan.own.group === 0 && subject.recordPeers === null) rejectUnknownLearner(plan.holder, found, responding);
   const needsLevel = plans.some(({ kind }) => kind === "accepted") && !allowsEpochs(subject, found, responding);
   if (plans.some(({ kind }) => kind === "accepted")) requireClock(wallTimeMs);
   if (needsLevel && others.length > 0) throw levelError(subject, accepted.map(nameOf));

@@ -93,10 +93,11 @@ export function memberRecorder(
   let recorded: string | null = null;
   return () => {
     const { id, servers } = member;
-    const peers =
-      member.stateOf(0)?.isRemoved === true
-        ? []
-        : servers.flatMap((server) => (server.id === id ? [] : server[etcdMember ? "replicate" : "service"]));
+    const state = member.stateOf(0);
+    const listed = servers.flatMap((server) => (server.id === id ? [] : server[etcdMember ? "replicate" : "service"]));
+    // A log that waits to be refilled may have lost members.
+    const kept = state?.floor ? recordedPeerAddresses(membersDirectory, data) : [];
+    const peers = state?.isRemoved === true ? [] : [...new Set([...listed, ...kept])];
     if (!membersDirectory || peers.join() === recorded) return;
     recorded = peers.join();
     // A record on the node's own volume would be lost with it.

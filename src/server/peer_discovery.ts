@@ -22,11 +22,15 @@ const intervalMs = 1000;
 const timeoutMs = 2000;
 /** After this many rounds, a move that was not stored is reported. */
 const roundsBeforeWarning = 15;
+/** After an accepted loss, a recorded member gets as long to respond as a member in the log. In election timeouts. */
+const searchTimeouts = 5;
 
 export interface DiscoveryOptions {
   readonly settings: Pick<NodeSettings, "cluster" | "clusterKey" | "join" | "joined" | "etcdMember" | "managed">;
   /** More addresses to ask, besides those of `join`. */
   readonly contacts?: readonly string[];
+  /** Where the other members served requests, as recorded outside the log, which may have lost some of them. */
+  readonly recorded?: readonly string[];
   readonly clock: Clock;
   readonly clusterId: string;
   readonly member: Member;
@@ -56,6 +60,8 @@ export class PeerDiscovery {
   private moveFailure = "no member responds";
   /** The end of a member's log when that member first listed this node as removed. Infinite once that is reported. */
   private removalIndex: number | null = null;
+  /** Whether the search for members that the log has lost has ended. */
+  private hasSearched = false;
   /** Null before the start and after the stop. */
   private api: PeerApi | null = null;
 
@@ -70,8 +76,11 @@ export class PeerDiscovery {
   start(api: PeerApi): () => void {
     this.api = api;
     const { clock } = this.options;
+    const searchEnd = clock.now() + searchTimeouts * this.state.options.electionTimeoutMs;
     const run = async (round: number): Promise<void> => {
+      const isLate = clock.now() >= searchEnd;
       await this.runRound(round);
+      this.hasSearched ||= isLate || this.forgotten.length === 0;
       if (this.api !== null) cancel = clock.at(clock.now() + intervalMs, () => detach(run(round + 1)));
     };
     let cancel = clock.at(clock.now(), () => detach(run(0)));
@@ -79,6 +88,11 @@ export class PeerDiscovery {
       this.api = null;
       cancel();
     };
+  }
+
+  /** The nodes whose logs must be compared after an accepted loss (rule P19); null while more may be found. */
+  get nodes(): readonly NodeId[] | null {
+    return this.hasSearched ? this.peers.map(({ id }) => id) : null;
   }
 
   /**
@@ -102,7 +116,7 @@ export class PeerDiscovery {
 
   private async runRound(round: number): Promise<void> {
     const { member, self, settings, transport, logger } = this.options;
-    const { leader, isRemoved, membership } = this.state;
+    const { leader, isRemoved, membership, floor } = this.state;
     if (isRemoved) return;
     this.update(); // nothing signals that a configuration is committed
     const { isUnstored } = this;
@@ -117,12 +131,16 @@ export class PeerDiscovery {
       });
     }
     const isCutOff = leader === null || (leader !== self.id && !transport.connected(leader));
+    const isSearching = floor?.epoch !== undefined && !this.hasSearched;
     const asksAll =
-      (isUnstored && round <= roundsBeforeWarning) || ((isCutOff || isUnstored) && round > 0 && round % 2 === 0);
+      isSearching ||
+      (isUnstored && round <= roundsBeforeWarning) ||
+      ((isCutOff || isUnstored) && round > 0 && round % 2 === 0);
     // Each peer is asked until it has responded once, with growing pauses.
     const checksPeers = round > 0 && (round % 32 === 0 || Number.isInteger(Math.log2(round)));
     const peers: Contact[] = this.peers.filter(({ service }) => asksAll || (checksPeers && !this.checked.has(service)));
-    for (const service of asksAll ? [...(settings.join ?? []), ...(this.options.contacts ?? [])] : [])
+    const contacts = [...(settings.join ?? []), ...(this.options.contacts ?? []), ...this.forgotten];
+    for (const service of asksAll ? contacts : [])
       if (![self, ...peers].some((peer) => [peer.service, peer.replicate].includes(service)))
         peers.push({ id: 0, service });
     // The settings may still name the address that a member has left.
@@ -250,6 +268,14 @@ export class PeerDiscovery {
     const { self } = this.options;
     const stored = addressIn(this.state.committedMembership.servers, self.id);
     return stored !== undefined && !isSameAddress(stored, self) && isReachable(self);
+  }
+
+  /** The recorded addresses of no known member, while the log may lack entries. */
+  private get forgotten(): readonly string[] {
+    if (this.state.floor === null) return [];
+    const { self, recorded = [] } = this.options;
+    const known = [self, ...this.peers].flatMap(({ service, replicate }) => [service, replicate]);
+    return recorded.filter((address) => !known.includes(address));
   }
 
   /** The node's own addresses take precedence over discovered ones. */

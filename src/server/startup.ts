@@ -55,7 +55,7 @@ import {
   type Server,
 } from "../raft/mod.ts";
 import { isManaged, managedMember } from "./managed/pki_directory.ts";
-import { checkEmptyDirectory, memberRecorder } from "./founding.ts";
+import { checkEmptyDirectory, memberRecorder, recordedPeerAddresses } from "./founding.ts";
 import { enforceRecordedSecurity, keepsServicePort, recordSecurity } from "./recorded_security.ts";
 import { joiningPath, keepJoinedServers, selfOf, serversOf } from "./addresses.ts";
 import { progressLog } from "../lib/progress_log.ts";
@@ -261,7 +261,11 @@ async function start<T>(
         });
   running.defer(() => transport.close());
 
-  const config = driverConfigOf(settings, identity, () => isOpen);
+  let discovery: PeerDiscovery | null = null;
+  const config = {
+    ...driverConfigOf(settings, identity, () => isOpen),
+    discoveredNodes: () => discovery?.nodes ?? null,
+  };
   const attached = await application.attach(settings, {
     identity,
     config,
@@ -282,9 +286,10 @@ async function start<T>(
 
   const own = addressesOf(self);
   const hasServicePort = sharedPort === null || keepsServicePort(data, own);
-  const discovery = new PeerDiscovery({
+  discovery = new PeerDiscovery({
     settings,
     contacts: [...(etcdMember?.contacts.peers ?? []), ...(hasServicePort ? (etcdMember?.contacts.services ?? []) : [])],
+    recorded: [...(settings.startRecord?.peers ?? []), ...recordedPeerAddresses(environment.membersDirectory, data)],
     clock: systemClock,
     clusterId: identity.clusterId,
     member,

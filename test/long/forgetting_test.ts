@@ -283,6 +283,27 @@ test("the executable records the feature level outside the log, and accepts a lo
     expect((await cluster.client("default", [2]).get("k"))?.text).toBe(acknowledged);
   }));
 
+test("an accepted loss keeps the write of a member whose join was lost too, and that was stopped during the command", () =>
+  withEmbedded({ nodes: 2, flags, programs: { 1: [proaBinary()], 3: [proaBinary()] } }, async (cluster) => {
+    await cluster.client().put("k", "old");
+    for (const id of [1, 2]) await cluster.restart(id);
+    await cluster.reserve(3);
+    await cluster.exits(0, `cluster add 3 ${cluster.addresses(3).join(" ")} --learner`);
+    cluster.start(3);
+    await cluster.client("default", [1]).put("k", acknowledged);
+    await cluster.caughtUp();
+    await cluster.kill(1, "SIGKILL");
+    rmSync(join(cluster.data(1), "raft.db-wal"));
+    await loseEnd(cluster, 2, "lost");
+    await cluster.kill(3);
+    await cluster.restart(1);
+    await waitsFor(cluster, 1, "waits for node 2");
+    await cluster.kill(1);
+    for (const id of [1, 2]) expect((await accept(cluster, id)).accepted).toMatchObject([{ kept_from: id }]);
+    for (const id of [3, 1, 2]) await cluster.restart(id);
+    expect((await cluster.client("default", [1]).get("k"))?.text).toBe(acknowledged);
+  }));
+
 test("--accept-loss refuses while a member runs that denies its status", () =>
   withEmbedded({ flags }, async (cluster) => {
     await cluster.host.ok("proa user add root:secret && proa auth enable");

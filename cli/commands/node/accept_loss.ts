@@ -6,7 +6,7 @@ import { nodesWith } from "../../../src/lib/phrases.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { acceptLoss, type LossReport, type LossRequest, type PossibleLoss } from "../../../src/recovery/accept_loss.ts";
 import { type ClusterAccess, clusterSource } from "../../../src/recovery/cluster_source.ts";
-import { readStartRecord } from "../../../src/server/start_record.ts";
+import { readStartRecord, updateStartRecord } from "../../../src/server/start_record.ts";
 import { defaultSpace, previousRelease } from "../../../src/wire/mod.ts";
 import type { Context } from "../../context.ts";
 import { canAsk, requireConfirmation } from "../../input/confirmation.ts";
@@ -35,11 +35,19 @@ const stoppingMs = 1000;
 
 export async function endWait(command: LossCommand, { runtime, output }: Context): Promise<void> {
   const { directory, next, yes } = command;
+  const record = unlessFailed(() => readStartRecord(directory));
   const result = await acceptLoss({
     runtime,
     directory,
     ...questionsTo(command),
-    recordedLevel: unlessFailed(() => readStartRecord(directory))?.level ?? 0,
+    recordedLevel: record?.level ?? 0,
+    recordPeers:
+      record &&
+      ((addresses) => {
+        // The node may have updated the record until it stopped.
+        const peers = new Set([...(readStartRecord(directory)?.peers ?? []), ...addresses]);
+        if (peers.size > 0) updateStartRecord(directory, { peers: [...peers] });
+      }),
     async stopNode(report) {
       if (!yes && !canAsk(output)) {
         throw new ProaError("USAGE", `Cannot accept a loss without --yes: ${linesOf(report).join("; ")}`, {

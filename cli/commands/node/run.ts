@@ -199,7 +199,11 @@ function recordNeeds(
     // Until the log is replayed, the last record may be newer than the node's data.
     const known = scheduleIn(node.records)?.to;
     const backupTo = node.view(0).ready ? known : (known ?? recorded?.backupTo ?? record.backup_to);
-    const peers = node.servers.flatMap(({ id, service }) => (id === node.id ? [] : service));
+    // A log that waits to be refilled may have lost members.
+    const kept = node.view(0).awaitsRefill ? (recorded?.peers ?? record.peers ?? []) : [];
+    const peers = [
+      ...new Set([...node.servers.flatMap(({ id, service }) => (id === node.id ? [] : service)), ...kept]),
+    ];
     const level = Math.max(node.view(0).level, recorded?.level ?? record.level ?? 0);
     if (level === recorded?.level && backupTo === recorded.backupTo && peers.join() === recorded.peers.join()) return;
     try {
