@@ -195,6 +195,10 @@ export const status = z.object({
       awaited: ids.describe("the voters that must run before a leader can refill the node, and that do not respond"),
       is_only_voter: z.boolean(),
       lost_index: number.describe("the last entry that the node is known to have stored; 0 if that is unknown"),
+      waiting_logs: z
+        .array(z.object({ node: z.int(), index: number, term: number }))
+        .optional()
+        .describe("the last entries of the other nodes that this node has seen waiting since its start"),
       is_accepted: z
         .literal(true)
         .optional()

@@ -7,5 +7,7 @@ export function refillWaitOf(raft: Readonly<RaftState>): NonNullable<Json<"statu
   const { floor, id } = raft;
   if (floor === null || raft.isRemoved) return null;
   const wait = { awaited: awaitedVoters(raft), is_only_voter: floor.partner === id, lost_index: floor.lostIndex };
-  return floor.epoch === undefined ? wait : { ...wait, is_accepted: true };
+  if (floor.epoch !== undefined) return { ...wait, is_accepted: true };
+  const logs = [...raft.comparison.logEnds].map(([node, { index, term }]) => ({ node, index, term }));
+  return logs.length === 0 ? wait : { ...wait, waiting_logs: logs };
 }

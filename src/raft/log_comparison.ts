@@ -46,11 +46,27 @@ export function tickComparison(state: RaftState): void {
 }
 
 /** Call it for each message, before its sender is noted as heard. Nodes often return together, so the wait begins again. */
-export function onPeerHeard(state: RaftState, { from }: Message): void {
-  if (!isComparing(state) || !isAbsent(state, from)) return;
+export function onPeerHeard(state: RaftState, message: Message): void {
+  if (!isComparing(state)) return exchangeLogEnds(state, message);
+  const { from } = message;
+  if (!isAbsent(state, from)) return;
   state.comparison.logEnds.delete(from);
   state.comparison.unanswered.clear();
   decide(state);
+}
+
+/**
+ * Accepting a loss stops the node, perhaps before the command has run on the others. So the nodes that wait tell each other the
+ * ends of their logs beforehand, with each probe. Compatibility (0.7.0): the message is a pre-vote for term 0, which any
+ * release rejects.
+ */
+function exchangeLogEnds(state: RaftState, message: Message): void {
+  if (message.kind !== "RequestPreVote" && message.kind !== "RequestPreVoteResponse") return;
+  const term = message.kind === "RequestPreVote" ? message.term : message.campaignTerm;
+  const isProbe = term > 0 && (message.kind === "RequestPreVoteResponse" || message.lastLog.index === 0);
+  if (isProbe && state.leader === null && !state.isRemoved)
+    state.send({ kind: "RequestPreVote", ...state.envelope(message.from), term: 0, lastLog: state.log.last });
+  if (term === 0 && message.kind === "RequestPreVote") state.comparison.logEnds.set(message.from, message.lastLog);
 }
 
 /** Every node responds, whatever its role, term or floor. A removed node cannot pass its entries on. */

@@ -64,7 +64,7 @@ export interface AcceptedLoss extends LossReport {
 }
 
 export interface LossRequest extends DirectoryLocation {
-  /** The statuses in `space` of the other members that respond. Throws if a member runs, but does not give its status. */
+  /** The statuses in `space` of the members that respond. Throws if another member runs, but does not give its status. */
   readonly survey: (space: string) => Promise<readonly NodeReport[]>;
   /** The names of the spaces, as far as another member knows them. */
   readonly spaceNames: () => Promise<readonly string[]>;
@@ -76,7 +76,7 @@ export interface LossRequest extends DirectoryLocation {
   readonly stopNode: (report: LossReport) => Promise<void>;
 }
 
-/** The responses of the other members, by group. */
+/** The responses of the members, by group. They include that of the node itself if it runs. */
 type Surveys = ReadonlyMap<GroupId, { readonly space: string; readonly reports: readonly NodeReport[] }>;
 
 interface Decision {
@@ -156,15 +156,18 @@ async function surveySpaces(request: LossRequest, { waits }: Waits): Promise<Sur
 
 function decide(subject: Subject, found: Waits, surveys: Surveys): Decision {
   const { id } = subject;
-  const reportsOf = ({ own }: Wait): readonly NodeReport[] => surveys.get(own.group)?.reports ?? [];
+  const othersIn = (group: GroupId): readonly NodeReport[] =>
+    surveys.get(group)?.reports.filter(({ node_id }) => node_id !== id) ?? [];
+  const reportsOf = ({ own }: Wait): readonly NodeReport[] => othersIn(own.group);
   const nameOf = ({ own: { group }, name }: Wait): string => surveys.get(group)?.space ?? name ?? `#${group}`;
   const wallTimeMs = Date.now();
   const plans = found.waits.map((wait) => {
     const others = reportsOf(wait).flatMap(replicaOf);
-    return { ...wait, ...planLoss({ id, own: wait.own, floor: wait.floor, others, wallTimeMs }) };
+    const seen = surveys.get(wait.own.group)?.reports.flatMap(seenLogsOf) ?? [];
+    return { ...wait, ...planLoss({ id, own: wait.own, floor: wait.floor, others, seen, wallTimeMs }) };
   });
   const accepted = plans.filter(({ kind }) => kind !== "refilled");
-  const responding = surveys.get(0)?.reports ?? [];
+  const responding = othersIn(0);
   const members = new Set([...found.members, ...responding.flatMap(({ servers }) => servers.map(({ id }) => id))]);
   const others = [...members].filter((member) => member !== id);
   for (const plan of accepted)
@@ -203,6 +206,10 @@ function replicaOf(report: NodeReport): OtherReplica | [] {
     members: report.members,
     isWaiting: report.refill !== undefined,
   };
+}
+
+function seenLogsOf({ refill }: NodeReport): readonly Pick<OtherReplica, "id" | "last">[] {
+  return (refill?.waiting_logs ?? []).map(({ node, index, term }) => ({ id: node, last: { index, term } }));
 }
 
 /** A voter with the newest log asks for this node's vote. A learner waits for an invitation, which needs its address. */

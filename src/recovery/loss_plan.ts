@@ -18,6 +18,8 @@ export interface LossFacts extends Waiting {
   readonly id: NodeId;
   /** The replicas that respond, including learners and those that wait themselves. */
   readonly others: readonly OtherReplica[];
+  /** The logs of waiting nodes, as any node that responds has seen them. This command may have stopped those nodes. */
+  readonly seen?: readonly Pick<OtherReplica, "id" | "last">[];
   readonly wallTimeMs: number;
 }
 
@@ -48,9 +50,14 @@ export function floorsAtStart(
 }
 
 export function planLoss(facts: LossFacts): LossPlan {
-  const { id, own, floor, others, wallTimeMs } = facts;
-  const other = newestOf(others);
-  const { id: holder, last } = other === null || isUpToDate(own.last, other.last) ? { id, last: own.last } : other;
+  const { id, own, floor, others, seen = [], wallTimeMs } = facts;
+  // A second run gives up the log of a node that has not returned.
+  const stopped = seen.filter(
+    (log) => floor.epoch === undefined && ![{ id }, ...others].some((node) => node.id === log.id),
+  );
+  const { id: holder, last } = [{ id, last: own.last }, ...others, ...stopped].reduce((newest, log) =>
+    isUpToDate(newest.last, log.last) ? newest : log,
+  );
   const unchanged = { term: lastTermOf(own), floor, holder, lastIndex: last.index };
   if (canBeRefilled(facts)) return { ...unchanged, kind: "refilled" };
   if (floor.epoch !== undefined && isUpToDate(last, floor)) return { ...unchanged, kind: "repeated" };

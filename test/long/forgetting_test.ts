@@ -267,6 +267,30 @@ test("only a second run gives up the writes of a node that responded to the firs
     expect((await cluster.client("team", [3]).get("k"))?.text).toBe("later");
   }));
 
+test("the newest log wins, although the command has stopped its node before it runs on the other one", () =>
+  withEmbedded({ flags, programs: { 1: [proaBinary()] } }, async (cluster) => {
+    await cluster.client().put("k", "old");
+    await cluster.restart(1);
+    await cluster.client("default", [1]).put("k", acknowledged);
+    await cluster.caughtUp();
+    await cluster.restart(3);
+    await cluster.client("default", [3]).put("later", acknowledged);
+    await cluster.kill(1, "SIGKILL");
+    rmSync(join(cluster.data(1), "raft.db-wal"));
+    await loseEnd(cluster, 3, "lost");
+    await cluster.kill(2);
+    for (const id of [1, 3]) cluster.start(id);
+    await until("node 1 has seen the log of node 3", async () => (await cluster.status(1))?.refill?.waiting_logs);
+    await cluster.kill(3);
+    await accept(cluster, 3);
+    expect(await cluster.host.ok("proa node repair --accept-loss --data n1 --yes")).toMatch(
+      /keeps the log of node 3[^]*start node 3 too/,
+    );
+    await cluster.kill(1);
+    for (const id of [1, 3]) cluster.start(id);
+    expect((await cluster.client("default", [1]).get("k"))?.text).toBe(acknowledged);
+  }));
+
 test("the executable records the feature level outside the log, and accepts a loss while no member responds", () =>
   withEmbedded({ flags, programs: { 2: [proaBinary()] } }, async (cluster) => {
     await until("the level is recorded", () => readStartRecord(cluster.data(2))?.level === supportedLevel);

@@ -17,6 +17,8 @@ export interface Peers extends ClusterAccess {
     readonly reports: readonly NodeReport[];
     readonly silent: readonly (EndpointFailure & { readonly endpoint: string })[];
   }>;
+  /** The status of the node itself, if it runs and gives it. */
+  readonly ownStatus: (space: string) => Promise<readonly NodeReport[]>;
 }
 
 export interface LossCommand {
@@ -81,7 +83,8 @@ function questionsTo({ connect, id }: LossCommand): Pick<LossRequest, "survey" |
   let connecting: Promise<Peers> | undefined;
   const peers = (): Promise<Peers> => (connecting ??= connect());
   const ask = async (space: string): Promise<readonly NodeReport[]> => {
-    const { reports, silent } = await (await peers()).survey(space);
+    const { survey, ownStatus } = await peers();
+    const [{ reports, silent }, own] = await Promise.all([survey(space), ownStatus(space)]);
     // A node that has not applied the creation of a space knows no such name. A relayed status replaces a direct one.
     const causes = ["certificate", "denied", ...(space === defaultSpace ? ["rejected"] : [])];
     const isCovered = (endpoint: string): boolean =>
@@ -96,7 +99,7 @@ function questionsTo({ connect, id }: LossCommand): Pick<LossRequest, "survey" |
         (causes.includes(cause) || rejection !== undefined) && !isCovered(endpoint),
     );
     if (refusal !== undefined) throw new ProaError("PRECONDITION_FAILED", `${refusal.endpoint}: ${refusal.reason}`);
-    return reports.filter(({ node_id }) => node_id !== id);
+    return [...reports.filter(({ node_id }) => node_id !== id), ...own];
   };
   return {
     survey: async (space) =>
@@ -132,6 +135,11 @@ function linesOf(report: LossReport): readonly string[] {
   if (silent.length > 0)
     lines.push(
       `${nodesWith(silent, "does", "do")} not respond; a member that runs when this node starts keeps its writes`,
+    );
+  const awaited = silent.filter((member) => report.accepted.some(({ kept_from: holder }) => holder === member));
+  if (awaited.length > 0)
+    lines.push(
+      `start node ${awaited.join(" and node ")} too; to give up a kept log instead, run this command a second time`,
     );
   if (alsoWaiting.length > 0)
     lines.push(`${nodesWith(alsoWaiting, "waits", "wait")} too; run this command there as well`);

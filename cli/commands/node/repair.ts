@@ -8,7 +8,7 @@ import { wrongClusterError } from "../../../src/client/cluster_choice.ts";
 import { isSameCluster, namesCluster } from "../../../src/lib/connected_command.ts";
 import { identityForRepair } from "../../../src/recovery/local_repair.ts";
 import { type Repaired, repairDirectory, type RestoredFiles } from "../../../src/recovery/repair.ts";
-import { survey } from "../../client/survey.ts";
+import { queryAll, survey } from "../../client/survey.ts";
 import { endpointsOf, explicitEndpoints } from "../../client/endpoints.ts";
 import { findNode, stopNode, restartCommand } from "../../../src/host/node_process.ts";
 import { verifiedProcess } from "./subcommands.ts";
@@ -35,6 +35,7 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
   const { clusterId } = given.authentication;
   const wrongCluster = wrongClusterError(clusterId, directory, node);
   if (wrongCluster !== null) throw wrongCluster;
+  const addresses = knownAddresses(directory, identity.nodeId, given);
   const connect = async (): Promise<Peers> => {
     const context = await connectToPeers({ ...settings, data: directory }, node, given);
     const access = clusterAccessOf(context);
@@ -48,11 +49,17 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
         rememberHosts(own, given); // for the errors that name other nodes
         return { reports: own, silent };
       },
+      async ownStatus(space) {
+        const replies = await queryAll(access.clientFor(space), [...new Set(addresses.own)]);
+        return replies.flatMap(({ report }) =>
+          report?.node_id === node.nodeId && isSameCluster(report, node) ? [report] : [],
+        );
+      },
     };
   };
   if (flags.acceptLoss) {
     const { nodeId: id } = identity;
-    const known = [...knownAddresses(directory, id, given).peers, ...peersIn(settings, id)];
+    const known = [...addresses.peers, ...peersIn(settings, id)];
     const hasPeers = known.length > 0 || explicitEndpoints(given) !== null;
     const stop = (): Promise<void> => stopIfRunning(directory, runtime);
     return endWait({ directory, id, connect: hasPeers ? connect : null, stopNode: stop, next, yes: flags.yes }, given);
