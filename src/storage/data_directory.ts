@@ -227,16 +227,13 @@ export function missingStoreError(directory: string): ProaError {
   // Until the first checkpoint of a new database, all of its tables are in the write-ahead log.
   const hasDatabase = sizeOf(join(directory, databaseFile)) > 0;
   const cause = hasDatabase
-    ? `${databaseFile} exists but holds no log, as after the loss of ${databaseFile}-wal: `
-    : "";
+    ? `${databaseFile} holds no log and no votes, as after the loss of ${databaseFile}-wal`
+    : `${databaseFile} is missing, and with it this node's votes`;
   const lost = hasDatabase ? "the pair of files" : databaseFile;
-  return new ProaError(
-    "DATA_CORRUPT",
-    `Cannot open ${directory}: ${databaseFile} is missing, and with it this node's votes`,
-    {
-      hint:
-        `${cause}put ${lost} back. If it is lost, keep the directory. With a quorum of other voters, ${repairAdvice}. ` +
-        "Otherwise, restore a backup, or save the data of this or another member: proa backup save FILE --data DIR",
-    },
-  );
+  return new ProaError("DATA_CORRUPT", `Cannot open ${directory}: ${cause}`, {
+    hint:
+      `put ${lost} back. If it is lost, keep the directory. With a quorum of other voters, ${repairAdvice}. ` +
+      "Without a quorum, continue from the member with the longest log: proa help node recover. " +
+      "Otherwise, restore a backup, or save the data of this or another member: proa backup save FILE --data DIR",
+  });
 }

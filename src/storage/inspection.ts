@@ -77,6 +77,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
       if (process.platform === "linux") rmSync(path);
       const corruptFrame = wrapFileErrors(action, () => copyLog(location, copy));
       database.exec("PRAGMA journal_mode = MEMORY");
+      if (!hasTables(database) && hasIdentity(directory)) throw missingStoreError(directory);
       upgradeTables(database);
       const run = ({ groups }: OfflineSegments): T =>
         callback(new StoredLog(database, directory, corruptFrame, groups));
@@ -87,7 +88,8 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
     throw new ProaError("DATA_CORRUPT", `Cannot read the log in ${directory}: ${error.message}`, {
       hint:
         "the file is not a database, or too corrupt to open: keep the directory. With a quorum of other voters, " +
-        `${repairAdvice}. Otherwise, restore a backup, or save the data of this or another member: ` +
+        `${repairAdvice}. Without a quorum, continue from the member with the longest log: proa help node recover. ` +
+        `Otherwise, restore a backup, or save the data of this or another member: ` +
         "proa backup save FILE --data DIR",
       cause: error,
     });

@@ -328,6 +328,24 @@ test("an accepted loss keeps the write of a member whose join was lost too, and 
     expect((await cluster.client("default", [1]).get("k"))?.text).toBe(acknowledged);
   }));
 
+test("if a majority has lost its whole log before the first checkpoint, each error leads to a recovery from the last log", () =>
+  withEmbedded({ flags }, async (cluster) => {
+    await cluster.client().put("k", acknowledged);
+    await cluster.caughtUp();
+    for (const id of [1, 2]) await loseEnd(cluster, id, "lost");
+    const start = `proa node start --id 1 --servers '${cluster.servers}' --data n1`;
+    await cluster.host.fails(start, 9, "raft.db holds no log");
+    await cluster.host.fails(start, 9, "help node recover");
+    expect(await cluster.exits(3, "node repair --data n1")).toContain("help node recover");
+    expect(await cluster.exits(9, "node repair --accept-loss --data n1 --yes")).toMatch(
+      /holds no log[^]*help node recover/,
+    );
+    await cluster.kill(3);
+    await cluster.exits(0, "node recover --data n3 --yes");
+    cluster.start(3);
+    expect((await cluster.client("default", [3]).get("k"))?.text).toBe(acknowledged);
+  }));
+
 test("--accept-loss refuses while a member runs that denies its status", () =>
   withEmbedded({ flags }, async (cluster) => {
     await cluster.host.ok("proa user add root:secret && proa auth enable");

@@ -54,7 +54,9 @@ export function explainCorruption(error: CorruptError, data: string): ProaError 
 /** For a node that has other members. The command comes last, so that it can be copied to the end of the line. */
 export function repairHint(data: string, endpoints: readonly string[] = []): readonly HintPart[] {
   return [
-    "keep the directory. If the other voters are lost, save what can be read with ",
+    "keep the directory. If the other voters have no quorum, continue from the member with the longest log: ",
+    proa`help node recover`,
+    ". If they are all lost, save what can be read with ",
     proa`backup save rescued.snapshot --data ${data}`,
     " and restore that file. Otherwise, to fetch the node's data from them, run ",
     proa`node repair --data ${data} ${endpoints.length === 0 ? [] : ["-e", endpoints.join()]}`,
