@@ -195,6 +195,9 @@ export const status = z.object({
       awaited: ids.describe("the voters that must run before a leader can refill the node, and that do not respond"),
       is_only_voter: z.boolean(),
       lost_index: number.describe("the last entry that the node is known to have stored; 0 if that is unknown"),
+      unlisted_servers: servers
+        .optional()
+        .describe("the members that the node has found, and that its log does not list"),
       waiting_logs: z
         .array(z.object({ node: z.int(), index: number, term: number }))
         .optional()

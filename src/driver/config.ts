@@ -23,6 +23,6 @@ export interface ReplicaConfig {
    * Whether the replicate port accepts unauthenticated peers from other hosts, which would bypass user authentication.
    */
   readonly acceptsUnauthenticatedPeers?: () => boolean;
-  /** The members that the node knows of, including those that its log has lost; null while it searches for them. */
-  readonly discoveredNodes?: () => readonly number[] | null;
+  /** The other members, including those that the log has lost; null while the node searches for them. */
+  readonly knownPeers?: () => readonly Server[] | null;
 }

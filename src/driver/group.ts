@@ -48,7 +48,7 @@ export interface GroupOptions {
   readonly directory: DirectoryNumber;
   readonly limits: ReplicaLimits;
   /** The members of the cluster, of which the group may have only some; null while this node cannot know them. */
-  readonly clusterNodes?: (() => readonly number[] | null) | undefined;
+  readonly clusterNodes?: () => readonly number[] | null;
 }
 
 export interface GroupPorts<M extends ReplicatedMachine> {

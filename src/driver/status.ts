@@ -48,7 +48,10 @@ export interface StatusSources {
 export function replicaStatus(node: StatusSources): ReplicaStatus {
   const { options, raft, machine, counted } = node;
   const { log, membership } = raft;
-  const refill = refillWaitOf(raft);
+  const wait = refillWaitOf(raft);
+  const unlisted =
+    (wait && options.knownPeers?.())?.filter(({ id }) => !node.servers.some((server) => server.id === id)) ?? [];
+  const refill = wait && { ...wait, ...(unlisted.length > 0 && { unlisted_servers: unlisted }) };
   return {
     cluster_id: options.clusterId,
     cluster: options.cluster,

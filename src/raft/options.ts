@@ -57,7 +57,7 @@ export interface RaftOptions extends AdaptiveTimeoutOptions {
    */
   readonly takeTransferSlot?: (to: NodeId, bytes: number) => boolean;
   /** The members of the cluster, of which the group may have only some; null while this node cannot know them. */
-  readonly clusterNodes?: (() => readonly NodeId[] | null) | undefined;
+  readonly clusterNodes?: () => readonly NodeId[] | null;
   /** The epoch that would begin now. Default: an epoch begins at the term that storage holds. */
   readonly currentEpoch?: () => Term;
   readonly codec: MembershipCodec;

@@ -100,8 +100,10 @@ export class MachineNode {
     const { boot } = restored;
     const events = new EventLog({ node: id, boot, space: "default", timeOfDay });
     const adapter = new MachineAdapter(ports.machine, ports.codec, { ...ports, now: ports.workClock ?? now });
+    const { knownPeers = () => [] } = config;
+    const clusterNodes = (): readonly number[] | null => knownPeers()?.map((peer) => peer.id) ?? null;
     this.group = new Group(
-      { id, group: 0, directory, limits, clusterNodes: config.discoveredNodes },
+      { id, group: 0, directory, limits, clusterNodes },
       {
         restored,
         log: storage.reader(0),

@@ -43,7 +43,9 @@ export interface DiscoveryOptions {
 type Contact = Peer & Partial<Pick<Server, "replicate">>;
 
 interface ClusterView
-  extends Pick<NodeReport, "cluster" | "cluster_id">, Partial<Pick<NodeReport, "last_index" | "commit_index">> {
+  extends
+    Pick<NodeReport, "cluster" | "cluster_id">,
+    Partial<Pick<NodeReport, "last_index" | "commit_index" | "refill">> {
   readonly members?: { readonly retired?: readonly NodeId[] };
   readonly servers: readonly Server[];
   /** The address that has responded. */
@@ -91,8 +93,8 @@ export class PeerDiscovery {
   }
 
   /** The nodes whose logs must be compared after an accepted loss (rule P19); null while more may be found. */
-  get nodes(): readonly NodeId[] | null {
-    return this.hasSearched ? this.peers.map(({ id }) => id) : null;
+  get knownPeers(): readonly Server[] | null {
+    return this.hasSearched ? this.peers : null;
   }
 
   /**
@@ -159,7 +161,7 @@ export class PeerDiscovery {
     this.checked.add(peer.service);
     if (view.cluster_id !== clusterId)
       return isFirst && peer.id !== 0 ? this.reportOtherCluster(peer, view) : undefined;
-    this.add(view.servers);
+    this.add([...view.servers, ...(view.refill?.unlisted_servers ?? []).map(storedAddresses)]);
     this.reportRemoval(view);
     const unreached = view.servers.filter(({ id }) => isCutOff && id !== self.id && !transport.connected(id));
     const following = Promise.all(unreached.map((server) => this.follow(server)));

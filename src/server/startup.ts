@@ -264,7 +264,7 @@ async function start<T>(
   let discovery: PeerDiscovery | null = null;
   const config = {
     ...driverConfigOf(settings, identity, () => isOpen),
-    discoveredNodes: () => discovery?.nodes ?? null,
+    knownPeers: () => discovery?.knownPeers ?? null,
   };
   const attached = await application.attach(settings, {
     identity,

@@ -409,7 +409,7 @@ export class HostedGroups {
         });
     const clusterNodes = (): readonly NodeId[] | null => {
       const { floor, membership } = this.zero.group.raft.view;
-      if (isZero && config.discoveredNodes !== undefined) return config.discoveredNodes();
+      if (isZero && config.knownPeers !== undefined) return config.knownPeers()?.map((peer) => peer.id) ?? null;
       return isZero || floor === null ? membersOf(membership) : null;
     };
     const group = new Group(
