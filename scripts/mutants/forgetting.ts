@@ -25,6 +25,11 @@ function acceptedLoss(name: string, ...edits: readonly Edit[]): Mutant {
   return { ...mutant(`accepted loss: ${name}`, ...edits), faults: ["accepted-losses"] };
 }
 
+/** The simulator runs no peer discovery and no status request in an accepted loss. */
+function testedLoss(name: string, title: string, edit: Edit): Mutant {
+  return { ...mutant(`accepted loss: ${name}`, edit), scenario: { file: "test/long/forgetting_test.ts", title } };
+}
+
 export const forgettingMutants: readonly Mutant[] = [
   lostEnd("vote below the floor", {
     file: "src/raft/request_vote.ts",
@@ -313,4 +318,14 @@ export const forgettingMutants: readonly Mutant[] = [
     }),
     scenario: { file: "test/long/released/repairs_test.ts", title: "loses its upgrade with the last writes" },
   },
+  testedLoss("lost members are not searched", "whose join was lost too", {
+    file: "src/server/peer_discovery.ts",
+    find: "if (this.state.floor === null) return [];",
+    replace: "if (this.state.id > 0) return [];",
+  }),
+  testedLoss("log of a stopped node is given up", "the command has stopped its node", {
+    file: lossPlan,
+    find: "...others, ...stopped]",
+    replace: "...others]",
+  }),
 ];
