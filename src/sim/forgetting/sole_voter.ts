@@ -27,6 +27,10 @@ export function* loseOwnSpace(cluster: Cluster, { isRepaired }: { readonly isRep
   // A repair fails if the node has lost a space as a whole, and has no other voter for it.
   const voters = isRepaired || happens(random, 0.5) ? cluster.hosts : [victim];
   const earlier = yield* workElsewhere(director, victim, voters);
+  // A repair copies the second space from a snapshot, which a voter has only once it has applied an entry.
+  const hasApplied = ({ node }: Host): boolean =>
+    node?.hosts(secondGroup) === true && node.view(secondGroup).appliedIndex > 0;
+  if (isRepaired) yield* director.within(60, () => voters.every(hasApplied));
   yield* director.write(spaceGroup);
   damageDisk(director, { victim, copies: [earlier], copyAtLag: null }, "lost end");
   if (isRepaired) yield* repairVictim(director, cast);
