@@ -2,10 +2,8 @@
  * The `Mutex` and the `Election` of etcd's client libraries join a queue with a transaction, and adopt the key of their lease
  * if it exists. A failed call of `Lock` may still delete that key, so the node replaces a marked version before it responds.
  */
-import { written } from "../../lib/byte_writer.ts";
-import { writePut } from "../../wire/mod.ts";
 import { isCallMark } from "./call_marks.ts";
-import { readAnnotatedKey, runIf } from "./commands.ts";
+import { readAnnotatedKey, rewriteKey } from "./commands.ts";
 import { expectedRevision, selectsOnly, type TxnResult } from "./compare_and_swap.ts";
 import { textOf } from "./key_values.ts";
 import type { TxnRequest } from "./proto/kv_messages.ts";
@@ -35,7 +33,6 @@ export async function joinOrAdopt(
     const { state, annotation } = await readAnnotatedKey(store, key);
     if (state === null || state.createRevision > result.revision) continue;
     if (!isCallMark(annotation)) return result;
-    const put = written(writePut, { key, value: state.value, lease: state.lease, ifRevision: null });
-    await runIf(store, [{ key, target: "mod_revision", relation: "=", operand: state.modRevision }], put);
+    await rewriteKey(store, key, state);
   }
 }

@@ -16,6 +16,7 @@ import {
   writeGet,
   writeHistory,
   writeLastWriteQuery,
+  writePut,
   writeRange,
   writeTxn,
 } from "../../wire/mod.ts";
@@ -71,6 +72,16 @@ export async function runIf(
   then: Uint8Array,
 ): Promise<number | null> {
   return revisionIfSucceeded(await store.once((writer) => writeTxn(writer, { compare, then, else: noBytes })).run());
+}
+
+/** Writes a key again with its value and lease, unless it has changed since `state`. Returns whether it did. */
+export async function rewriteKey(
+  store: StoreAccess,
+  key: Uint8Array,
+  { value, lease, modRevision }: NonNullable<GetResponse["state"]>,
+): Promise<boolean> {
+  const put = written(writePut, { key, value, lease, ifRevision: null });
+  return (await runIf(store, [{ key, target: "mod_revision", relation: "=", operand: modRevision }], put)) !== null;
 }
 
 /** The revision of a transaction; null if a comparison has failed. Throws the error of a failed command. */

@@ -38,7 +38,7 @@ import {
 } from "../../wire/mod.ts";
 import { isCallMark } from "./call_marks.ts";
 import { ClientLiveness } from "./client_liveness.ts";
-import { done, readAnnotatedKey, readKey, revisionIfSucceeded, runIf } from "./commands.ts";
+import { done, readAnnotatedKey, readKey, revisionIfSucceeded, rewriteKey } from "./commands.ts";
 import type { EtcdContext } from "./context.ts";
 import { Departure, type WrittenKey } from "./departure.ts";
 import { EtcdError } from "./errors.ts";
@@ -174,9 +174,7 @@ async function secureKey({ store, service }: EtcdContext, waiter: Joined): Promi
   );
   if (state?.createRevision !== revision) return "lost";
   if (state.modRevision === modRevision) return "held";
-  const put = written(writePut, { key, value: state.value, lease: state.lease, ifRevision: null });
-  if ((await runIf(store, [{ key, target: "mod_revision", relation: "=", operand: state.modRevision }], put)) !== null)
-    return "held";
+  if (await rewriteKey(store, key, state)) return "held";
   return (await readKey(store, key)).state?.createRevision === revision ? "held" : "lost";
 }
 
