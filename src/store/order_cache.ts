@@ -1,7 +1,7 @@
 /**
  * The memory that all stores of a node share for orders by creation. An order is only a shortcut, so the cache may refuse
  * or drop any of them. It never drops an order that is in use for the sake of another: ranges that are read in turn and do
- * not fit together would otherwise be ordered anew for every query.
+ * not fit together would otherwise be sorted again for every query.
  */
 import { mark } from "../lib/simulation.ts";
 import type { Millis } from "../raft/mod.ts";
