@@ -47,6 +47,8 @@ export const featureLevels = {
   epochs: 10,
   /** Transactions that read the oldest or newest keys of a range. */
   queues: 10,
+  /** The keys of listed client certificates, their renewal, and their end with a user or a rotation. */
+  renewal: 10,
 } as const;
 
 /** The level of this build. */
@@ -72,7 +74,7 @@ const descriptions = [
   "values on disk, for data larger than memory",
   "stored responses that fit the memory of every member, revoked certificates, spares, the repair of single values, and authors in the history",
   "messages in the history, and the detection of hotfixes by kv apply",
-  "the safe removal of spaces, and fencing tokens that keep rising after a removal or an accepted loss",
+  "client certificates that renew themselves, the safe removal of spaces, and fencing tokens that keep rising after a removal or an accepted loss",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */

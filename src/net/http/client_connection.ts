@@ -21,6 +21,11 @@ export interface ClientCertificate {
   /** The common name of its issuer, if that has one. */
   readonly issuer: string | null;
   readonly serialNumber: string;
+  /** Identifies its public key, as `keyIdOf` does. Unlike the other fields, a holder of the CA key cannot copy it. */
+  readonly keyId: string;
+  /** Milliseconds since 1970, as is `expiresAt`. */
+  readonly validFrom: number;
+  readonly expiresAt: number;
   /** The certificate and then its issuers, as DER in Base64. The client may have sent issuers that did not sign it. */
   readonly chain: readonly string[];
   /** Equal for connections that have the same chain. */

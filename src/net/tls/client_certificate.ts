@@ -2,7 +2,7 @@
 import { createHash, type X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
-import { alternativeNamesOf, certificateDetails, parseCertificate, usagesIn } from "./inspect.ts";
+import { alternativeNamesOf, certificateDetails, keyIdIn, parseCertificate, usagesIn } from "./inspect.ts";
 import { namesIn } from "./names.ts";
 import { serialNumberIn } from "./serial_number.ts";
 import { invalidityOf } from "./checks.ts";
@@ -28,12 +28,16 @@ function certificateOf(presented: DetailedPeerCertificate): ClientCertificate {
   const { subjectaltname = "", raw } = presented;
   const { subject, issuer } = namesIn(raw);
   const chain = chainOf(presented);
+  const parsed = parseCertificate(raw, "the client");
   return {
     commonName: subject.commonName ?? "",
     organizations: subject.organizations,
     alternativeNames: alternativeNamesOf(subjectaltname),
     issuer: issuer.firstCommonName,
     serialNumber: serialNumberIn(raw),
+    keyId: keyIdIn(parsed),
+    validFrom: Date.parse(parsed.validFrom),
+    expiresAt: Date.parse(parsed.validTo),
     chain,
     chainDigest: createHash("sha256").update(chain.join()).digest("base64"),
     isServer: usagesIn(raw)?.includes("server") ?? true,

@@ -42,7 +42,12 @@ export function parseCertificates(pem: string, path: string): readonly X509Certi
 
 /** Identifies the CA in `pem` by its public key, which stays the same when the CA is signed again. */
 export function keyIdOf(pem: string): string {
-  const key = parseCertificate(pem, "the CA").publicKey.export({ type: "spki", format: "der" });
+  return keyIdIn(parseCertificate(pem, "the CA"));
+}
+
+/** Like {@link keyIdOf}, for a parsed certificate. */
+export function keyIdIn({ publicKey }: X509Certificate): string {
+  const key = publicKey.export({ type: "spki", format: "der" });
   return createHash("sha256").update(key).digest("hex").slice(0, 32);
 }
 

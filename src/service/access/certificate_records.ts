@@ -32,6 +32,20 @@ export interface StoredCertificate extends Serial {
   /** Set for the certificate of root on the host of a node. A renewal keeps the key. */
   readonly host?: { readonly node: number; readonly clusterId: string; readonly keyId: string };
   readonly revokedAt?: number;
+  /** Set if the cluster has recorded the certificate with its key. Format (0.7.0): the record lacks it. */
+  readonly keyId?: string;
+  /** The lifetime of each renewal. Null if the certificate must not be renewed. Format (0.7.0): the record lacks it. */
+  readonly lifetimeMs?: number | null;
+  /** The machines whose context has this key, each with the certificate that it has last presented. */
+  readonly machines?: readonly Machine[];
+}
+
+export interface Machine {
+  /** The host name, and a hash of the place of the context. */
+  readonly name: string;
+  /** The key id of the CA that has signed its certificate. */
+  readonly ca: string;
+  readonly expiresAt: number;
 }
 
 /** Short, and safe in a header, because it travels with each forwarded request. */
