@@ -9,6 +9,7 @@ import { departureMutants } from "./departures.ts";
 import { diskMutants } from "./disk.ts";
 import { electionsMutants } from "./elections.ts";
 import { epochMutants } from "./epochs.ts";
+import { expiryMutants } from "./expiry.ts";
 import { episodeMutants } from "./episodes.ts";
 import { forgettingMutants } from "./forgetting.ts";
 import { groupsMutants } from "./groups.ts";
@@ -66,6 +67,7 @@ export const mutants: readonly Mutant[] = [
   ...transactionsMutants,
   ...usersMutants,
   ...certificateMutants,
+  ...expiryMutants,
   ...epochMutants,
   ...groupsMutants,
   ...removalMutants,

@@ -19,6 +19,7 @@ import type { Runtime } from "../runtime/runtime.ts";
 import { Access } from "../service/access/access.ts";
 import { authBusyError } from "../service/access/access_errors.ts";
 import { auditLeaders } from "../service/access/audit.ts";
+import { isNodeCertificate } from "../service/access/node_certificates.ts";
 import { OriginCheck } from "../service/access/origin_check.ts";
 import { checkClient, checkRevocation, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
 import { BackupScheduler } from "../service/backup/scheduler.ts";
@@ -331,6 +332,9 @@ async function handleRequest(
     // A password check that used up the timeout would otherwise be reported as a slow leader.
     if (context.clock.now() - identifyingAt > Math.max(identifyMsMin, 0.8 * (deadline - identifyingAt)))
       throw authBusyError();
+    const { certificate } = request.client;
+    if (certificate !== null && isNodeCertificate(certificate, context.node.servers) && isPeer(request, context.access))
+      context.access.expired.exemptNode(certificate);
     if (route?.path === "/rpc") holdWebSocket(exchange);
     if (inSpace === null || route === undefined) return holdEventStream(exchange, await serveRoute(exchange, route));
     const spaceExchange = { ...exchange, target: { path: inSpace.path, query: target.query } };

@@ -179,7 +179,7 @@ export class VirtualCluster extends Cluster {
     const process = this.world.wholeNodeOf(this.at(id))?.process;
     assert(process !== undefined, `node ${id} is down`);
     if (options === null) process.ports.delete(this.at(id).service.port);
-    else process.ports.set(this.at(id).service.port, { options });
+    else process.ports.set(this.at(id).service.port, { options, accepted: new Set() });
     for (const { client } of process.connections) if (client.process !== process) client.peer?.close();
     await this.world.sleep(10);
   }

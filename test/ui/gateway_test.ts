@@ -122,7 +122,7 @@ test("the gateway fails over to other members, but repeats no write and writes t
     const { process } = world.newClient("gateway");
     world.sockets.names.set("127.0.0.1", process.address);
     const serveVirtually = (options: ServeOptions) => {
-      process.ports.set(8000, { options });
+      process.ports.set(8000, { options, accepted: new Set() });
       return { port: 8000, bound: Promise.resolve(), connections: 0, stop: () => Promise.resolve() };
     };
     const use = async (opened: Opened): Promise<void> => {

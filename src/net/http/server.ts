@@ -6,6 +6,7 @@ import { portError } from "../../lib/listen_errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { type ConnectionEvents, HttpConnection } from "./connection.ts";
 import { ConnectionBudget } from "./connection_budget.ts";
+import { closeEndedConnections } from "./ended_connections.ts";
 import { InputBudget } from "./input_budget.ts";
 import { defaultTimeouts, receivingBytesMaxFor } from "./limits.ts";
 import { OutputBudget } from "./output_budget.ts";
@@ -47,9 +48,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
     for (const connection of connections) sweep(connection, now);
   }, timeouts.sweepMs);
   sweeper.unref();
-  const stopRevocations = revocations?.onRevoked(() => {
-    for (const connection of connections) if (revocations.isRevoked(connection.client)) connection.finish(null);
-  });
+  const stopRevocations = revocations && closeEndedConnections(revocations, connections);
   let stopped: Promise<void> | null = null;
   const bound = Promise.resolve(listener.bound).catch((error: unknown) => {
     throw portError(error, options);

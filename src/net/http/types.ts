@@ -31,13 +31,16 @@ export interface ServeOptions {
 }
 
 /**
- * The server shuts down the connections of a certificate when it is revoked, so that a client with a new certificate
- * connects again. That is only a courtesy: the handlers must deny the requests.
+ * The server shuts down the connections of a certificate when it is revoked or expires, so that a client with a new
+ * certificate connects again. That is only a courtesy: the handlers must deny the requests.
  */
 export interface Revocations {
   /** Returns a function that stops the calls of `listener`. */
   onRevoked(listener: () => void): () => void;
+  /** Also true after the expiry. */
   isRevoked(client: ClientConnection): boolean;
+  /** Whether the certificate expired so long ago that the connection is cut, with all its requests and streams. */
+  isOverdue(client: ClientConnection): boolean;
 }
 
 /** A received request. Parts that a web `Request` would normalize or reject stay as the client sent them. */

@@ -24,6 +24,14 @@ export function clientOf(socket: TLSSocket): ClientConnection {
   };
 }
 
+/** Like {@link clientOf}, for a new connection. The TLS library does not verify the certificate of a resumed session again. */
+export function newClientOf(socket: TLSSocket): ClientConnection {
+  const client = clientOf(socket);
+  if (client.certificate === null || Date.now() <= client.certificate.expiresAt) return client;
+  const certificateError = describeVerifyError(socket.getPeerCertificate(true), "CERT_HAS_EXPIRED");
+  return { ...client, certificate: null, certificateError };
+}
+
 function certificateOf(presented: DetailedPeerCertificate): ClientCertificate {
   const { subjectaltname = "", raw } = presented;
   const { subject, issuer } = namesIn(raw);

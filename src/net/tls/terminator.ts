@@ -9,7 +9,7 @@ import { errorCode } from "../../lib/system_errors.ts";
 import { onNode } from "../../lib/on_node.ts";
 import { type ClientConnection, PlainClient } from "../http/client_connection.ts";
 import { reportInternalError } from "../http/failure_boundary.ts";
-import { clientOf } from "./client_certificate.ts";
+import { newClientOf } from "./client_certificate.ts";
 import type { ClientMaterial, TlsCredentials, TlsMaterial } from "./credentials.ts";
 import { parseCertificate, usagesIn } from "./inspect.ts";
 import { keyUsageErrorCode, missingDigitalSignature } from "./obstacles.ts";
@@ -92,7 +92,7 @@ export class TlsTerminator {
   private onSecure(socket: TLSSocket, done: SecureCallback | undefined): void {
     if (done === undefined) return void socket.destroy();
     socket.pause();
-    done(socket, applyRestrictions(clientOf(socket), socket, this.options.restrictions));
+    done(socket, applyRestrictions(newClientOf(socket), socket, this.options.restrictions));
   }
 
   /** A server that never listens. Accepted connections are passed to it. */

@@ -125,6 +125,8 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
     return { code: grpcCodes.internal, message: `cannot read the message: ${error.message}` };
   if (!(error instanceof ProaError)) return null;
   if (error.reason === "memory_limit") return memoryLimitError(error);
+  if (error.code === "NO_LEADER" && error.reason === "certificate_refused")
+    return { code: unavailable, message: `etcdserver: ${error.message}` };
   const name = namesOfCodes[error.code];
   if (name !== undefined) return etcdError(name);
   if (error.reason === "auth_disabled") return etcdError("authNotEnabled");

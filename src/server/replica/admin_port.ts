@@ -5,6 +5,8 @@ import { ServerResponse } from "../../net/http/response.ts";
 import type { ServeOptions, ServerRequest } from "../../net/http/types.ts";
 import { timeoutOf } from "../../protocols/rest/request/exchange.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
+import { systemPlatform } from "../../runtime/platform.ts";
+import { ExpiredCertificates } from "../../service/access/expired_certificates.ts";
 import { OriginCheck } from "../../service/access/origin_check.ts";
 import { checkClient, type ServiceTls, tlsHeader } from "../../service/access/tls.ts";
 import { statusJson } from "../../service/cluster/status_json.ts";
@@ -37,6 +39,7 @@ const connectionsMax = 128;
 
 export class AdminPort {
   private readonly origins: OriginCheck;
+  private readonly expired = new ExpiredCertificates(systemClock, systemPlatform);
   private readonly context = { bodies: new BodyReceiver(systemClock, limits), limits };
 
   /** The rows of the route table that a replica serves. */
@@ -75,6 +78,7 @@ export class AdminPort {
       hostname,
       port,
       listen: tls?.listen,
+      revocations: this.expired,
       fetch: (request) => this.route(request).catch((error: unknown) => this.failure(error)),
       webSocket: { messageBytesMax: 0, open: () => ({ message: ignore, close: ignore }) }, // no route upgrades
       connectionLimit: {
@@ -91,6 +95,8 @@ export class AdminPort {
     const { pathname: path = "", search = "" } = URL.parse(request.url) ?? {};
     this.origins.check(request.headers);
     if (tls !== null) checkClient(request.client, path, tls);
+    const expiry = this.expired.check(request.client.certificate);
+    if (expiry !== null) throw expiry;
     const handler = this.handlers[`${request.method === "HEAD" ? "GET" : request.method} ${path}`];
     if (handler === undefined)
       throw new ProaError("INVALID_REQUEST", "This node is a proa/raft replica, not a key-value store", {

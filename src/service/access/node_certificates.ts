@@ -2,7 +2,9 @@
  * The certificates that the members use. With the operator's CA the cluster has no record of them, so this node reads
  * them from a handshake with each member's client port. That needs no permission.
  */
-import type { NodeId } from "../../raft/mod.ts";
+import { parseHost } from "../../lib/hosts.ts";
+import type { ClientCertificate } from "../../net/http/client_connection.ts";
+import type { NodeId, Server } from "../../raft/mod.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { certificateIds, type StoredCertificate } from "./certificate_records.ts";
 
@@ -34,4 +36,14 @@ export class NodeCertificates {
     });
     await Promise.all(reads);
   }
+}
+
+/**
+ * A node may start before it is added, so any host name counts. A certificate without key usages is valid for servers
+ * even if it belongs to a user, so a common name counts only if it is the host of a member.
+ */
+export function isNodeCertificate(certificate: ClientCertificate | null, servers: readonly Server[]): boolean {
+  if (certificate?.isServer !== true) return false;
+  if (certificate.alternativeNames.some((name) => /^(?:DNS|IP):/.test(name))) return true;
+  return servers.some(({ replicate }) => parseHost(replicate)?.name === certificate.commonName.toLowerCase());
 }

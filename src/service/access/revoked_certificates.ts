@@ -1,4 +1,4 @@
-/** Decides whether a request uses a client certificate that the cluster has revoked. */
+/** Decides whether a request uses a client certificate that the cluster has revoked, or that has expired. */
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
@@ -9,6 +9,7 @@ import type { Records } from "../join/join_records.ts";
 import { isMemberCertificate } from "./ca_trust.ts";
 import type { Credentials } from "./caller.ts";
 import { certificateIds, revokedRecordPrefix } from "./certificate_records.ts";
+import type { ExpiredCertificates } from "./expired_certificates.ts";
 import { writeForwardedCertificates } from "./forwarded_certificates.ts";
 import type { NodeCertificates } from "./node_certificates.ts";
 import { clientRejected } from "./access_errors.ts";
@@ -32,6 +33,7 @@ export class RevokedCertificates implements Revocations {
     private readonly clock: Clock,
     /** Set if the nodes use the CA of the operator. */
     private readonly members: NodeCertificates | null = null,
+    private readonly expired: ExpiredCertificates | null = null,
   ) {
     let announced = 0;
     node.onChange(() => {
@@ -44,15 +46,28 @@ export class RevokedCertificates implements Revocations {
 
   onRevoked(listener: () => void): () => void {
     this.listeners.add(listener);
-    return () => void this.listeners.delete(listener);
+    const stopExpiries = this.expired?.onRevoked(listener);
+    return () => {
+      this.listeners.delete(listener);
+      stopExpiries?.();
+    };
   }
 
   isRevoked({ certificate }: ClientConnection): boolean {
     return certificate !== null && this.check({ certificate }) !== null;
   }
 
-  /** The denial for a revoked certificate, as far as this node has applied the log; otherwise null. */
+  isOverdue(client: ClientConnection): boolean {
+    return this.expired?.isOverdue(client) === true;
+  }
+
+  /** The error for a certificate that is revoked, as far as this node has applied the log, or has expired; otherwise null. */
   check(credentials: PresentedCertificates): ProaError | null {
+    const expiry = this.expired?.check(credentials.certificate) ?? null;
+    return this.checkRecords(credentials) ?? expiry;
+  }
+
+  private checkRecords(credentials: PresentedCertificates): ProaError | null {
     this.readRecords();
     const { revoked } = this;
     if (revoked.size === 0) return null;

@@ -7,9 +7,8 @@ import { listTokens, createToken, revokeToken } from "../../../service/join/toke
 import { parseJoinToken, isSameSecret } from "../../../auth/join_token.ts";
 import { joinTokenTtlMsDefault, type StoredToken } from "../../../service/join/join_records.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
-import type { ClientCertificate } from "../../../net/http/client_connection.ts";
-import type { Server } from "../../../raft/mod.ts";
-import { parseHost, isLoopbackName } from "../../../lib/hosts.ts";
+import { isNodeCertificate } from "../../../service/access/node_certificates.ts";
+import { isLoopbackName } from "../../../lib/hosts.ts";
 import type { Exchange } from "../request/exchange.ts";
 import type { Json } from "../../../api/types.ts";
 import { readCa, rotateCa } from "../../../service/join/ca_rotation.ts";
@@ -42,16 +41,6 @@ export const joinHandlers = routeHandlers({
   "GET /v1/ca": (exchange) => readCa(exchange),
   "POST /v1/ca/rotation": (exchange, { body }) => rotateCa(exchange, body),
 });
-
-/**
- * A node may start before it is added, so any host name counts. A certificate without key usages is valid for servers
- * even if it belongs to a user, so a common name counts only if it is the host of a member.
- */
-function isNodeCertificate(certificate: ClientCertificate | null, servers: readonly Server[]): boolean {
-  if (certificate?.isServer !== true) return false;
-  if (certificate.alternativeNames.some((name) => /^(?:DNS|IP):/.test(name))) return true;
-  return servers.some(({ replicate }) => parseHost(replicate)?.name === certificate.commonName.toLowerCase());
-}
 
 /** Without a key or TLS, a cluster with users has its peer ports on loopback. */
 function isPeer({ context, request }: Exchange, keyFingerprint: string | null): boolean {

@@ -180,6 +180,7 @@ export class SimWebSocket implements ClientSocket {
   private async accept(server: ConnectionEnd, options: ServeOptions, handshake: ServerRequest): Promise<void> {
     const { status } = await options.fetch(handshake, (headers) => new ServerResponse(null, { status: 101, headers }));
     if (status !== 101 || server.isClosed) return server.close();
+    server.isWebSocket = true;
     const socket: ServerWebSocket = {
       bufferedBytes: 0,
       send: (bytes) => {

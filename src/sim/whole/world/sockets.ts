@@ -6,6 +6,7 @@ import type { Random } from "../../../lib/random.ts";
 import type { Timeline } from "../../world/timeline.ts";
 import type { SimNetwork } from "../../world/network.ts";
 import type { ServeOptions } from "../../../net/http/types.ts";
+import type { AcceptedConnection } from "../../../net/http/ended_connections.ts";
 import type { GrpcMethod } from "../../../net/http2/mod.ts";
 import { type ClientConnection, PlainClient } from "../../../net/http/client_connection.ts";
 import type { ClientMaterial } from "../../../net/tls/credentials.ts";
@@ -38,6 +39,8 @@ export class SimProcess {
 export interface Listener {
   readonly options: ServeOptions;
   methods?: ReadonlyMap<string, GrpcMethod>;
+  /** The connections that have presented a certificate. */
+  readonly accepted: Set<AcceptedConnection>;
 }
 
 export interface TlsServer {
@@ -53,6 +56,8 @@ export interface Closable {
 }
 
 const retransmitMs = 200;
+/** The handlers must deny the requests of a connection that is being shut down, so a shutdown takes long enough for some. */
+const shutdownMs = 1000;
 
 export class Sockets {
   /** The links that carry no connection, although the peer ports may be reachable. */
@@ -107,6 +112,10 @@ export class Sockets {
 export class ConnectionEnd implements Closable {
   /** Called once if the other end closes or resets the connection. */
   onClose: (code: "ECONNRESET" | "ECONNREFUSED" | "ENOTFOUND") => void = () => undefined;
+  /** Called when this end has closed for any reason. */
+  onGone: () => void = () => undefined;
+  /** Whether a shutdown closes the connection without waiting for its requests. */
+  isWebSocket = false;
   isClosed = false;
   peer: ConnectionEnd | null = null;
   /** What has crossed the network, or would have if the link were not cut. */
@@ -136,6 +145,7 @@ export class ConnectionEnd implements Closable {
     this.send(0, () => this.peer?.fail("ECONNRESET"));
     this.isClosed = true;
     this.process.connections.delete(this.connection);
+    this.onGone();
   }
 
   destroy(): void {
@@ -147,6 +157,7 @@ export class ConnectionEnd implements Closable {
     if (this.isClosed || !this.process.isAlive) return;
     this.isClosed = true;
     this.process.connections.delete(this.connection);
+    this.onGone();
     this.process.deliver(() => this.onClose(code));
   }
 
@@ -196,6 +207,7 @@ export class Connection {
         server.close();
         return client.fail("ECONNREFUSED");
       }
+      if (identity.certificate !== null) track(listener, server, identity, timeline);
       [client.peer, server.peer] = [server, client];
       process.deliver(() => client.isClosed || onOpen(server, listener, identity));
     };
@@ -205,4 +217,16 @@ export class Connection {
   endOf(process: SimProcess): ConnectionEnd {
     return this.client.process === process || this.client.peer === null ? this.client : this.client.peer;
   }
+}
+
+function track({ accepted }: Listener, server: ConnectionEnd, client: ClientConnection, timeline: Timeline): void {
+  const destroy = (): void => {
+    if (!server.isClosed && server.process.isAlive) server.destroy();
+  };
+  const finish = (): void => {
+    if (server.isWebSocket) timeline.after(shutdownMs, destroy);
+  };
+  const connection = { client, finish, destroy };
+  accepted.add(connection);
+  server.onGone = () => void accepted.delete(connection);
 }

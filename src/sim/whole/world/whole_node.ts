@@ -1,4 +1,5 @@
 /** One incarnation of a whole node: `assembleNode` on a simulated machine. */
+import { type AcceptedConnection, closeEndedConnections } from "../../../net/http/ended_connections.ts";
 import type { Node, NodeConfig, NodePorts } from "../../../store/groups/mod.ts";
 import { type Transport, ClusterKey } from "../../../transport/mod.ts";
 import type { Message, Server } from "../../../raft/mod.ts";
@@ -175,8 +176,11 @@ export class WholeNode {
         throw new AssertionError("the simulator opens no real port");
       },
       serve: (options: ServeOptions): HttpServer => {
-        listeners.set(options.port, { options });
-        return { port: options.port, bound: Promise.resolve(), connections: 0, stop: () => Promise.resolve() };
+        const accepted = new Set<AcceptedConnection>();
+        listeners.set(options.port, { options, accepted });
+        const stopClosing = options.revocations && closeEndedConnections(options.revocations, accepted);
+        const stop = (): Promise<void> => Promise.resolve(stopClosing?.());
+        return { port: options.port, bound: Promise.resolve(), connections: 0, stop };
       },
     };
     const hostname = `n${this.host.id}`;

@@ -1,0 +1,40 @@
+/** Bugs in what happens to open connections when their certificate expires or is replaced. */
+import type { Edit, Mutant } from "./mutant.ts";
+
+const expired = "src/service/access/expired_certificates.ts";
+const expiryTests = "test/service/expired_certificates_test.ts";
+
+function mutant(name: string, edit: Edit, file: string, title: string): Mutant {
+  return { name: `expiry: ${name}`, edits: [edit], scenario: { file, title } };
+}
+
+export const expiryMutants: readonly Mutant[] = [
+  mutant(
+    "a stream is served until its connection is cut",
+    { file: expired, find: "if (!hasExpired) return null;", replace: "if (now <= expiresAt + graceMs) return null;" },
+    expiryTests,
+    "streams end with their certificate beside a password",
+  ),
+  mutant(
+    "an idle connection outlasts a jump of the wall clock",
+    { file: expired, find: "Math.min(tickMs, ", replace: "Math.min(Infinity, " },
+    expiryTests,
+    "a jump of the wall clock",
+  ),
+  mutant(
+    "any client can claim to be a node",
+    {
+      file: "src/server/service_port.ts",
+      find: "isNodeCertificate(certificate, context.node.servers)",
+      replace: "true",
+    },
+    expiryTests,
+    "claiming to be a node",
+  ),
+  mutant(
+    "the connections of a node end with its old certificate",
+    { file: expired, find: "this.exempt.add(certificate);", replace: "void certificate;" },
+    expiryTests,
+    "its old certificate with users",
+  ),
+];
