@@ -74,7 +74,7 @@ export const caRotation = z.strictObject({
   overlap_ms: number
     .max(3650 * 86_400_000)
     .optional()
-    .describe("how long from now both CAs stay trusted, at least"),
+    .describe("a deadline, counted from now; without it, the old CA ends once no listed certificate holds it up"),
   force: z
     .boolean()
     .optional()

@@ -490,7 +490,33 @@ const cluster = { cluster: text, cluster_id: text, servers };
 export const caStatus = z.object({
   ca: text.describe("the certificates of the trusted CAs in PEM, the newest first"),
   fingerprint: text.describe("the SHA-256 of the certificate of the CA that signs"),
-  previous: z.object({ fingerprint: text, ends_at: text }).nullable().describe("the CA that a rotation is replacing"),
+  previous: z
+    .object({
+      fingerprint: text,
+      ends_at: text.describe("the deadline; without a deadline, when the last certificate in held_by expires"),
+      has_deadline: z.boolean().optional(),
+      awaits_clients: z.boolean().optional().describe("whether this CA ends once held_by is empty"),
+    })
+    .nullable()
+    .describe("the CA that a rotation is replacing"),
+  held_by: z
+    .array(
+      z.object({
+        serial: text,
+        name: text,
+        machine: text.nullable().describe("null if no machine has presented the certificate"),
+        renewable: z.boolean(),
+        shared: z.boolean().describe("whether other machines use the same key"),
+        expires_at: text,
+      }),
+    )
+    .optional()
+    .describe("the listed certificates that still need the previous CA, once for each machine"),
+  ended: z
+    .object({ fingerprint: text.nullable().describe("null if release 0.7.0 or earlier has ended it"), at: text })
+    .nullable()
+    .optional()
+    .describe("the CA that the last finished rotation has ended"),
   waiting_for: ids.describe("the members that have not yet applied the last step of a rotation"),
   missed_by: ids.describe("the members that a forced rotation has left out, until they return"),
   exposed_to: ids.describe("the removed or left-out members that may expose the key of the CA that signs"),

@@ -1,18 +1,61 @@
-/** The rotation of the CA that messages suggest. Without an overlap, it would lock out every application at once. */
-import { hintText, proa, type SuggestedCommand } from "./errors.ts";
+/** What messages say about a rotation of the CA: the command that they suggest, and the clients that hold up its end. */
+import { durationText } from "./duration.ts";
+import { type Hint, hintText, proa, type SuggestedCommand } from "./errors.ts";
 import { forCluster } from "./connected_command.ts";
+import { optionWords } from "./shell_quote.ts";
 
 export interface RotationFlags {
-  /** A duration, or null to continue a rotation that the operator has started without an overlap. Default: a day. */
-  readonly overlap?: string | null;
+  /** The fingerprint of the CA to end. The command needs it for a CA that a rotation has made, unless that CA is exposed. */
+  readonly replace?: string | undefined;
+  /** A deadline, which locks out the clients that have not renewed by then. */
+  readonly overlapMs?: number | undefined;
   readonly force?: boolean;
 }
 
-export function rotationCommand({ overlap = "24h", force = false }: RotationFlags = {}): SuggestedCommand {
-  return proa`cert rotate ${overlap === null ? [] : ["--overlap", overlap]} ${force ? ["--force"] : []}`;
+/** An entry of `held_by` in the status of the CA. */
+export interface CaHolder {
+  readonly serial: string;
+  readonly name: string;
+  readonly machine: string | null;
+  readonly renewable: boolean;
+  readonly shared: boolean;
+}
+
+/** A fleet can have thousands of holders. `proa cert ls` lists all of them. */
+export const namedHoldersMax = 10;
+
+export function rotationCommand({ replace, overlapMs, force = false }: RotationFlags = {}): SuggestedCommand {
+  const flags = [
+    ...(replace === undefined ? [] : ["--replace", shortFingerprint(replace)]),
+    ...(overlapMs === undefined ? [] : ["--overlap", overlapMs === 0 ? "0" : durationText(overlapMs)]),
+    ...(force ? ["--force"] : []),
+  ];
+  return proa`cert rotate ${flags}`;
 }
 
 /** The same for the log or the error of a node, which has no connection flags. */
 export function rotationLine(clusterId: string): string {
   return hintText(forCluster(rotationCommand(), clusterId));
+}
+
+/** The start of a CA's fingerprint, as messages print it. */
+export function shortFingerprint(fingerprint: string): string {
+  return fingerprint.slice(0, 16);
+}
+
+/** `the certificate 2B9F of shop on web-1`. */
+export function holderText({ serial, name, machine }: CaHolder): string {
+  return `the certificate ${serial} of ${name}${machine === null ? "" : ` on ${machine}`}`;
+}
+
+/** What makes `holder` release the old CA. */
+export function holderRemedy({ serial, name, machine, renewable, shared }: CaHolder): Hint {
+  const revoke = proa`cert revoke ${serial}`;
+  const replace = [proa`context export FILE ${optionWords("for", name)}`, ", and then run ", revoke];
+  if (!renewable) return ["give its clients a new file from ", ...replace];
+  if (machine === null)
+    return ["use its context once, or give a client without a context a new file from ", ...replace];
+  const renew = "run any command with its context on that machine; if the machine is gone, run ";
+  // A revocation would also lock out the other machines with this key.
+  return shared ? [renew, rotationCommand({ overlapMs: 0 }), " once no other client is left"] : [renew, revoke];
 }

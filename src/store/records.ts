@@ -6,7 +6,7 @@ import type { ByteReader } from "../lib/byte_reader.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { encode, fields, repeated, u53, type ValueOf } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { type RecordChange, shortText } from "../wire/mod.ts";
+import { allRecords, type RecordChange, shortText } from "../wire/mod.ts";
 
 export type ClusterRecord = ValueOf<typeof storedRecord>;
 const storedRecord = fields({
@@ -58,7 +58,8 @@ export class Records {
     const byName = new Map(this.byName);
     let { bytes } = this;
     for (const { name, value, ifRevision } of changes) {
-      if (ifRevision !== undefined && ifRevision !== (this.get(name)?.revision ?? 0)) return "conflict";
+      const current = name === allRecords ? this.revision : (this.get(name)?.revision ?? 0);
+      if (ifRevision !== undefined && ifRevision !== current) return "conflict";
       bytes -= bytesOf(byName.get(name));
       if (value === null) byName.delete(name);
       else byName.set(name, { name, value, revision });

@@ -6,6 +6,12 @@ import { shortBytes, shortText } from "./common_fields.ts";
 /** The limit for the name and the value of one record together. */
 const recordBytesMax = 0xffff;
 
+/**
+ * The name of a condition on the whole set: its `ifRevision` fails once any record has changed. Needs the level
+ * `renewal`. No record has this name.
+ */
+export const allRecords = "*";
+
 /** Rejects bytes that would change in length when the store encodes the text again for a snapshot. */
 const stableText = codec(shortText.write, (reader) => {
   const bytes = shortBytes.read(reader);

@@ -12,7 +12,7 @@ const adviceOf = (more: object): readonly string[] =>
   );
 
 const backup = { state: "off", recipients: [] };
-const ca = { previous: null, waiting_for: [], missed_by: [], exposed_to: [] };
+const ca = { fingerprint: "0123456789abcdef0123", previous: null, waiting_for: [], missed_by: [], exposed_to: [] };
 
 test("a demo gets no advice, also from a doctor that did not start it", () => {
   expect(adviceOf({ backup })).toHaveLength(1);
@@ -50,7 +50,7 @@ test("one command revokes all valid join tokens, and a token without expiry may 
 
 test("a removed disk is named although another node has missed a rotation", () => {
   expect(adviceOf({ ca: { ...ca, missed_by: [3], exposed_to: [2, 3] } })).toEqual([
-    "the disk of the removed node 2 may hold the key of the CA → proa cert rotate --overlap 24h --force",
+    "the disk of the removed node 2 may hold the key of the CA → proa cert rotate --force",
   ]);
 });
 
@@ -61,7 +61,7 @@ test("an inherited CA is reported unless the nodes do not use it, or a rotation 
   expect(adviceOf({ ca: { ...inherited, previous: {} }, isManaged: true })).toEqual([]);
 });
 
-test("the doctor neither suggests a rotation without an overlap, nor changes the overlap of a running one", () => {
+test("the doctor names the CA in a rotation that could pass for a repetition, and leaves a running rotation alone", () => {
   const commandFor = (status: object, certificates: readonly object[] = []) =>
     hintText(
       rotationFindings({ ca: { ...ca, ...status }, machines: new Map([[1, { certificates }]]) })[0]?.command ?? "",
@@ -69,6 +69,23 @@ test("the doctor neither suggests a rotation without an overlap, nor changes the
   const previous = { ends_at: "2030-01-01T00:00:00Z" };
   expect(commandFor({ previous })).toStartWith("proa context export");
   expect(commandFor({ previous, waiting_for: [2] })).toBe("proa cluster status");
-  expect(commandFor({ missed_by: [2], exposed_to: [2] })).toBe("proa cert rotate --overlap 24h --force");
-  expect(commandFor({}, [{ kind: "ca", from: "9000-01-01T00:00:00Z" }])).toBe("proa cert rotate --overlap 24h");
+  expect(commandFor({ missed_by: [2], exposed_to: [2] })).toBe("proa cert rotate --replace 0123456789abcdef --force");
+  expect(commandFor({}, [{ kind: "ca", from: "9000-01-01T00:00:00Z" }])).toBe(
+    "proa cert rotate --replace 0123456789abcdef",
+  );
+});
+
+test("the doctor advises on each client that holds up a rotation, and counts those beyond ten", () => {
+  const previous = { ends_at: "2030-01-01T00:00:00Z", awaits_clients: true, has_deadline: false };
+  const holder = { serial: "0A", name: "shop", machine: "web-1", renewable: true, shared: false };
+  const findingsOf = (...held_by: object[]) =>
+    rotationFindings({ ca: { ...ca, previous, held_by }, machines: new Map() }).map(
+      ({ severity, message, command }) => `${severity}: ${message} → ${hintText(command)}`,
+    );
+  expect(findingsOf(holder, { ...holder, shared: true }, { ...holder, machine: null, renewable: false })).toEqual([
+    expect.stringMatching(/^advice: .*key stay usable.* 0A of shop on web-1 → run any command.*proa cert revoke 0A$/),
+    expect.not.stringContaining("revoke"), // it would lock out the other machines
+    expect.stringMatching(/0A of shop → .*proa context export FILE --for shop.*proa cert revoke 0A$/),
+  ]);
+  expect(findingsOf(...Array(12).fill(holder)).slice(10)).toEqual([expect.stringMatching(/2 more.*proa cert ls$/)]);
 });

@@ -73,11 +73,11 @@ test(
 
     await b.restart(); // with the token of the old CA
     await b.rotate(3_600_000);
-    await a.fails("proa cluster remove 2", 0, "until you run: proa cert rotate --overlap 24h");
+    await a.fails("proa cluster remove 2", 0, "until you run: proa cert rotate\n");
     await b.kill();
     const exposed = await a.run("proa cert rotate");
     expect(exposed.stderr).toMatch(/access tokens have ended.*node 2 left during the rotation/s);
-    expect(exposed.stderr).toContain("replace the new CA too: proa cert rotate --overlap 24h");
+    expect(exposed.stderr).toContain("replace the new CA too: proa cert rotate --replace ");
     expect(exposed.status).toBe(7);
     await a.ok("proa cert rotate");
     await c.embed(`${joining} ${(await a.admin.createJoinToken()).token} --learner`, "context saved");
@@ -95,8 +95,11 @@ extendedTest(
     await c.restart("the old CA has ended");
     await c.connect().put("k", "v");
 
+    const { fingerprint } = await a.admin.ca();
     await c.kill();
-    expect((await a.run("proa cert rotate --force")).stderr).toContain("node 3 missed the rotation");
+    expect((await a.run(`proa cert rotate --force --replace ${fingerprint}`)).stderr).toContain(
+      "node 3 missed the rotation",
+    );
     await c.restart("peer refused");
     await c.kill();
     await c.ok(`cp ${a.home}/${pki}/ca.crt ${a.home}/${pki}/ca.key ${pki}/`);

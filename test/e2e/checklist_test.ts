@@ -5,8 +5,7 @@ import { withEmbeddedHosts } from "./embedded_host.ts";
 import type { Host } from "./host.ts";
 
 const noAge = missing(["age-keygen"]);
-const inheritedCa =
-  "the disks from before the restore or recovery may hold the key of the CA → proa cert rotate --overlap 24h";
+const inheritedCa = "the disks from before the restore or recovery may hold the key of the CA → proa cert rotate";
 
 /** The findings of the checklist as they are printed. Other checks depend on the machine of the test. */
 async function adviceOn(host: Host, program = "proa"): Promise<readonly string[]> {
@@ -57,9 +56,7 @@ test(
     await c.wipe();
     await c.join(a);
     expect(await adviceOn(a)).toContainEqual(
-      expect.stringContaining(
-        "the disk of the removed node 3 may hold the key of the CA → proa cert rotate --overlap 24h",
-      ),
+      expect.stringContaining("the disk of the removed node 3 may hold the key of the CA → proa cert rotate"),
     );
 
     await a.ok("proa backup save backup.snapshot");

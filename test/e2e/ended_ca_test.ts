@@ -47,7 +47,7 @@ function send(identity: Identity, url: string, body?: unknown): Promise<{ status
 async function endOverlap(host: LocalHost): Promise<void> {
   const status = async (): Promise<string> => (await send(identityOf(host), `${host.service}/v1/ca`)).text;
   const { previous } = JSON.parse(await status()) as { previous: { fingerprint: string } };
-  await send(identityOf(host), `${host.service}/v1/ca/rotation`, { replace: previous.fingerprint });
+  await send(identityOf(host), `${host.service}/v1/ca/rotation`, { replace: previous.fingerprint, overlap_ms: 0 });
   await until("the old CA has ended", async () => (await status()).includes('"previous":null'));
 }
 

@@ -69,7 +69,7 @@ test(
     // The lease must outlast the rotation, so that a renewal is refused before the lock is lost.
     const holder = errorOf(
       laptop,
-      `proa lock --json l --ttl 8s -- sh -c 'HOME=${a.home} proa cert rotate; exec sleep 60' #`,
+      `proa lock --json l --ttl 8s -- sh -c 'HOME=${a.home} proa cert rotate --overlap 0; exec sleep 60' #`,
     );
     expect(await holder).toMatchObject({ code: "LOCK_LOST", reason: "certificate_refused" });
     expect((await laptop.run("proa cluster status --watch --timeout 3s")).stdout).toContain("! Cannot trust");

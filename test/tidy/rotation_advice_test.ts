@@ -1,4 +1,4 @@
-/** A rotation without an overlap locks out every application, so no message may suggest one. */
+/** Whether a rotation locks out clients, or starts at all, depends on its flags, so one function spells them. */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,15 @@
 /** The definitions of the `proa cert` commands, which issue, inspect and revoke certificates, and rotate a cluster's CA. */
-import { command, flag, option, optionOr, required, rest, yesFlag } from "../../parser/command.ts";
+import {
+  command,
+  flag,
+  InvalidValueError,
+  option,
+  optionOr,
+  type Parse,
+  required,
+  rest,
+  yesFlag,
+} from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { text, integer, duration } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
@@ -122,29 +132,43 @@ const revoke = command({
   ],
 });
 
+/** Accepts a fingerprint as proa or OpenSSL prints it. */
+const fingerprintStart: Parse<string> = (value) => {
+  const digits = value.toLowerCase().replace(/:|…$/g, "");
+  if (/^[0-9a-f]{8,64}$/.test(digits)) return digits;
+  throw new InvalidValueError("expected at least 8 hexadecimal digits of the fingerprint of a CA");
+};
+
 const rotate = command({
   path: ["cert", "rotate"],
   summary: "Replace the CA of a running cluster that was created with --init",
   description:
-    "All nodes get new keys and certificates while they serve. Then the old CA ends, and with it all client certificates, join tokens and access tokens. " +
-    "Passwords stay valid, and the contexts on the nodes' hosts keep working. Other clients need the new ca.crt: use --overlap to have time for that. " +
-    "The cluster completes a rotation by itself. If a rotation is in progress, the command resets the overlap and waits for that rotation. Otherwise it starts a new rotation. proa doctor shows the state. --timeout defaults to 1m.",
+    "All nodes get new keys and certificates while they serve, and each client renews its certificate when it next connects. " +
+    "The old CA ends by itself once each listed certificate has been renewed, revoked or has expired. Join tokens and access tokens end too, and passwords stay valid. Unlisted clients need the new ca.crt. " +
+    "The command names the clients that hold up the end, or waits for the end if there are none. During a rotation, it continues that rotation. " +
+    "After a rotation, it changes nothing and exits with 6, unless a member has left, the cluster was restored, or --replace names the CA. --timeout defaults to 1m.",
   options: {
     overlap: option(
       "duration",
       duration,
-      "keep trusting the old CA for this long, and return once all nodes have the new one",
+      "end the old CA after this time instead, and lock out the clients that have not renewed; 0 ends it now",
+    ),
+    replace: option(
+      "fingerprint",
+      fingerprintStart,
+      "the CA to end, by the start of its fingerprint; succeeds without a change if the last rotation has ended it",
     ),
     force: flag("end the old CA even if a minority of the nodes is down; they must be brought back by hand"),
     yes: yesFlag,
   },
   timeLimit: "step",
   examples: [
+    { command: "proa cert rotate", description: "after a host was removed; locks out no listed client" },
+    { command: "proa cert rotate --overlap 24h", description: "with a deadline" },
     {
-      command: "proa cert rotate --overlap 24h",
-      description: "after a host was removed, with a day to update the clients",
+      command: "proa cert rotate --replace 3f9a61c07be2d458 --overlap 0",
+      description: "end this CA now, because its key has leaked",
     },
-    { command: "proa cert rotate", description: "end the old CA now, and lock out every client that was not updated" },
   ],
 });
 

@@ -5,7 +5,7 @@ import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_
 import { formatInstant } from "../../lib/moment.ts";
 import { nodesText } from "../../lib/phrases.ts";
 import { forShell, optionWords, quoteAlways } from "../../lib/shell_quote.ts";
-import { rotationCommand } from "../../lib/rotation_advice.ts";
+import { holderRemedy, holderText, namedHoldersMax, rotationCommand } from "../../lib/rotation_advice.ts";
 import { type Hint, proa } from "../../lib/errors.ts";
 
 const searchLog = forShell({ posix: "grep 'cannot renew'", windows: 'findstr /c:"cannot renew"' });
@@ -14,7 +14,7 @@ const dayMs = 86_400_000;
 const expiryCriticalMs = 3 * dayMs;
 
 export function certificateFindings(examination: Examination): readonly Finding[] {
-  const { machines, ownCertificate, reports, isManaged } = examination;
+  const { machines, ownCertificate, reports, isManaged, ca } = examination;
   // A managed node renews its certificates after half of their lifetime, which may be shorter than `expiryWarningMs`.
   const expiresSoon = ({ name, from, until }: { name: string; from: number | null; until: number }): boolean => {
     const isRenewed = isManaged && from !== null && (isMemberName(name) || name === "root");
@@ -52,7 +52,7 @@ export function certificateFindings(examination: Examination): readonly Finding[
             ` ${quoteAlways(servers?.join(";") ?? "LIST")}, and copy the files to their nodes`,
           ]
         : isManaged
-          ? rotationCommand()
+          ? rotationCommand({ replace: (ca?.previous ?? ca)?.fingerprint })
           : [proa`cert ca --renew`, ", and give ca.crt to all nodes and clients"];
       return [expiryFinding(subject, { until, nodes, here: false, command })];
     },
@@ -95,7 +95,7 @@ function clientFindings(
 
 export function rotationFindings({ ca, machines }: Examination): readonly Finding[] {
   if (ca === undefined) return [];
-  const { previous, exposed_to: exposed } = ca;
+  const { fingerprint, previous, exposed_to: exposed } = ca;
   const nodes = [...ca.waiting_for, ...ca.missed_by];
   const finding = (message: string, command: Hint, more: Partial<Finding> = {}): readonly Finding[] => [
     { severity: "warning", check: "certificates", nodes, here: false, message, command, ...more },
@@ -103,29 +103,43 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
   // A rotation continues by itself. Repeating its command would replace the overlap that the operator has chosen.
   if (previous !== null && nodes.length > 0) {
     const message = `the old CA stays trusted, because its rotation waits for ${nodesText(nodes)}: start a node that is down, or remove it`;
-    return finding(message, proa`cluster status`);
+    return [...finding(message, proa`cluster status`), ...holderFindings(ca)];
   }
+  if (previous?.awaits_clients === true) return holderFindings(ca);
   if (previous !== null) {
     const message = `the old CA stays trusted until ${previous.ends_at}, and clients that have only that CA are then locked out`;
-    const command = [
-      proa`context export FILE --for USER`,
-      " on a host, and import the file on each client with --replace",
-    ];
-    return finding(message, command, { severity: "advice", runsElsewhere: true });
+    const command = [proa`context export FILE --for USER`, ", and import the file on each such client with --replace"];
+    return [...finding(message, command, { severity: "advice", runsElsewhere: true }), ...holderFindings(ca)];
   }
   const trusted = [...machines.values()].flatMap(({ certificates }) =>
     certificates.filter(({ kind }) => kind !== "node"),
   );
   if (trusted.length > 0 && trusted.every(({ from }) => from !== undefined && Date.parse(from) > Date.now()))
-    return finding("the CA is not valid yet, so no host can join", rotationCommand());
+    return finding("the CA is not valid yet, so no host can join", rotationCommand({ replace: fingerprint }));
   if (nodes.length === 0) return [];
   const exposing = exposed.filter((id) => nodes.includes(id));
   if (exposing.length > 0) {
     const message = `${nodesText(exposing)} missed the end of the old CA, and may expose the key of the new CA`;
-    return finding(message, rotationCommand({ force: true }));
+    return finding(message, rotationCommand({ replace: fingerprint, force: true }));
   }
   const command = "if it cannot connect, copy pki/ca.crt and pki/ca.key from another node, and restart it";
   return finding(`${nodesText(nodes)} missed the end of the old CA`, command);
+}
+
+/** A rotation that waits for clients works as intended, so these findings leave the exit code at 0. */
+function holderFindings({ previous, held_by: holders = [] }: NonNullable<Examination["ca"]>): readonly Finding[] {
+  const advice = (subject: string, command: Hint): Finding => {
+    const message =
+      previous?.has_deadline === true
+        ? `the end of the old CA at ${previous.ends_at} will lock out ${subject}`
+        : `the old CA and its key stay usable, because its rotation waits for ${subject}`;
+    return { severity: "advice", check: "certificates", nodes: [], here: false, message, command };
+  };
+  const more = holders.length - namedHoldersMax;
+  return [
+    ...holders.slice(0, namedHoldersMax).map((holder) => advice(holderText(holder), holderRemedy(holder))),
+    ...(more > 0 ? [advice(`${more} more ${more === 1 ? "client" : "clients"}`, proa`cert ls`)] : []),
+  ];
 }
 
 function expiryFinding(

@@ -36,13 +36,16 @@ export function withoutSuccessor({
   );
 }
 
-/** When a rotation ends each of the cluster's recent CAs, by key id. An overdue rotation can end at any moment. */
+/**
+ * When a rotation ends each of the cluster's recent CAs, by key id. An overdue rotation can end at any moment. A rotation
+ * without a deadline shortens no listed certificate.
+ */
 function caEndsIn(records: Records, { keyIdOf }: Cryptography, now: number): ReadonlyMap<string, number> {
   const authority = authorityIn(records);
   if (authority === null) return new Map();
   const { cert, previous, ended: [lastEnded] = [], endedAt } = authority;
   const ends = new Map([[keyIdOf(cert), Infinity]]);
-  if (previous !== undefined) ends.set(keyIdOf(previous.cert), Math.max(now, rotationIn(records)?.endsAt ?? now));
+  if (previous !== undefined) ends.set(keyIdOf(previous.cert), Math.max(now, rotationIn(records)?.endsAt ?? Infinity));
   if (lastEnded !== undefined && endedAt !== undefined) ends.set(lastEnded, endedAt);
   return ends;
 }

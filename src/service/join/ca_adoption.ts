@@ -9,7 +9,7 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import type { RecordChange } from "../../wire/mod.ts";
 import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
-import { adoptedRecordPrefix, authorityIn, caRecord, type Records, rotationIn } from "./join_records.ts";
+import { adoptedRecordPrefix, authorityIn, caRecord, type Records, type Rotation, rotationIn } from "./join_records.ts";
 
 /** A forced rotation waits this long for all members, so that it does not leave out a running member. */
 const forceDelayMs = 2000;
@@ -50,16 +50,21 @@ export function membersToAdopt(node: NodeService): readonly NodeId[] {
 export function mayLeaveOut({ node, platform }: ServiceContext, missing: readonly NodeId[]): boolean {
   if (missing.length === 0) return true;
   const rotation = rotationIn(node.records);
-  if (rotation?.isForced !== true || platform.wallTime() < rotation.endsAt + forceDelayMs) return false;
+  if (rotation?.isForced !== true || platform.wallTime() < dueAt(rotation) + forceDelayMs) return false;
   const { voters, outgoing } = node.status(groupZero).members;
   return [voters, outgoing, ...node.spaces.list.map((space) => space.voters ?? [])].every(
     (group) => group.length === 0 || 2 * group.filter((id) => !missing.includes(id)).length > group.length,
   );
 }
 
-/** Whether a rotation is in progress whose overlap is over. */
+/** Whether a rotation is in progress that has reached its deadline, or that its clients have released. */
 export function isEndDue({ node, platform }: ServiceContext): boolean {
-  return platform.wallTime() >= (rotationIn(node.records)?.endsAt ?? Infinity);
+  const rotation = rotationIn(node.records);
+  return rotation !== null && platform.wallTime() >= dueAt(rotation);
+}
+
+function dueAt({ endsAt, releasedAt }: Rotation): number {
+  return Math.min(endsAt ?? Infinity, releasedAt ?? Infinity);
 }
 
 function membersOf(node: NodeService): readonly NodeId[] {

@@ -1,14 +1,15 @@
 /**
  * Replaces the CA of a running cluster in two log entries. The first stores the new CA next to the old one. Each node then
  * adopts the new CA (`ca_adoption.ts`). The second ends the old CA, and each node then closes the connections
- * that it had authenticated. All state is in cluster records, so any leader completes a rotation.
+ * that it had authenticated. The second entry waits for a deadline, or for the listed clients (`ca_holders.ts`).
+ * All state is in cluster records, so any leader completes a rotation.
  */
 
 import { operation } from "../operation.ts";
 import { catchUp, afterChange, awaitApplied, type Call } from "../call.ts";
 import type { Json } from "../../api/types.ts";
 import { newestRecords, changeRecords } from "../cluster/records.ts";
-import type { RecordChange } from "../../wire/mod.ts";
+import { allRecords, featureLevels, type RecordChange } from "../../wire/mod.ts";
 import {
   type Rotation,
   rotationRecord,
@@ -29,10 +30,15 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import { invalidRequest } from "../../lib/errors.ts";
 import type { ServiceContext } from "../context.ts";
 import { hasCertificate, isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt } from "./ca_adoption.ts";
+import { hasRenewingClients, type Holder, holdersOf } from "./ca_holders.ts";
+import { rotationNeedsUpgradeError } from "../../api/rotation_level.ts";
+import { isoText } from "../../lib/moment.ts";
 
 const action = "rotate the CA";
 /** Keeps the record small. A node that has missed more rotations needs a copy of the CA. */
 const endedCasMax = 100;
+/** After the last renewal, the programs that share that context have this long to leave their old connections. */
+const releaseDelayMs = 5000;
 
 export const readCa = operation({
   action: "show the CA",
@@ -47,17 +53,18 @@ export const readCa = operation({
 export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
   action,
   need: "root",
-  audit: ({ replace, overlap_ms = 0, force = false }) => ({ event: "ca_rotation", replace, overlap_ms, force }),
-  async run(call, { replace, overlap_ms: overlapMs = 0, force: isForced = false }) {
+  audit: ({ replace, overlap_ms = null, force = false }) => ({ event: "ca_rotation", replace, overlap_ms, force }),
+  async run(call, request) {
     const { node, platform } = call.context;
     const { fingerprintOf } = platform.cryptography;
     for (;;) {
       const records = await newestRecords(call);
       const current = authorityToRotate(node);
-      if (replace !== fingerprintOf((current.previous ?? current).cert)) return caStatus(call.context);
-      const rotation: Rotation = { endsAt: platform.wallTime() + overlapMs, isForced };
-      const ifRevision = records.get(rotationRecord)?.revision ?? 0;
-      const changes: RecordChange[] = [{ name: rotationRecord, value: JSON.stringify(rotation), ifRevision }];
+      if (request.replace !== fingerprintOf((current.previous ?? current).cert)) return caStatus(call.context);
+      const value = JSON.stringify(requestedRotation(call.context, request));
+      const stored = records.get(rotationRecord);
+      if (value === stored?.value) return caStatus(call.context);
+      const changes: RecordChange[] = [{ name: rotationRecord, value, ifRevision: stored?.revision ?? 0 }];
       if (current.previous === undefined) {
         const next = await successorOf(current, call.context);
         for (const change of replacementOf(records, next)) changes.push(change);
@@ -69,49 +76,118 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
   },
 });
 
+/** A request with an overlap replaces the terms of a rotation in progress. A request without one only adds to them. */
+function requestedRotation(context: ServiceContext, request: Json<"caRotation">): Rotation {
+  const { node, platform } = context;
+  const { replace, overlap_ms: overlapMs, force = false } = request;
+  if (overlapMs !== undefined) return { endsAt: platform.wallTime() + overlapMs, isForced: force };
+  const current = rotationIn(node.records) ?? { endsAt: null, isForced: false };
+  const isForced = force || current.isForced;
+  if (node.view(groupZero).level >= featureLevels.renewal) return { ...current, isForced, awaitsClients: true };
+  // Compatibility (0.7.0): its leader knows only a deadline.
+  const users = holdersOfOldCa(context).map(({ certificate }) => certificate.name ?? "");
+  if (users.length > 0) throw rotationNeedsUpgradeError(replace, users, force);
+  return { endsAt: Math.min(current.endsAt ?? Infinity, platform.wallTime()), isForced };
+}
+
 /** Ends the old CA if the rotation is ready for that. Runs on the leader. */
 export async function finishRotation(call: Call): Promise<void> {
   const { context } = call;
   const { node } = context;
-  if (!isEndDue(context) || !node.isEstablishedLeader(groupZero)) return;
+  if (rotationIn(node.records) === null || !node.isEstablishedLeader(groupZero)) return;
+  await updateRelease(call);
+  if (!isEndDue(context)) return;
   if (!isOldCaSuperseded(context)) return;
   const waiting = membersToAdopt(node);
   if (!mayLeaveOut(context, waiting)) return;
   const { records } = node;
+  const endedAt = context.platform.wallTime();
+  const isPastDeadline = endedAt >= (rotationIn(records)?.endsAt ?? Infinity);
+  if (!isPastDeadline && holdersOfOldCa(context).length > 0) return;
   const exposedBy = waiting.filter((id) => hasCertificate(records, id));
   const authority = requireAuthority(records);
   const { cert, key, unknownTo = [] } = authority;
   const ended = replacedKeyIds(authority, context.platform.cryptography).slice(0, endedCasMax);
-  const endedAt = context.platform.wallTime();
+  const endedFingerprint = context.platform.cryptography.fingerprintOf(oldCaIn(records));
   // One entry, so that no node signs a delegation token for the old CA with the new secret.
   await endAccessTokens(call, [
+    // An entry in flight may add a holder.
+    ...(isPastDeadline ? [] : [{ name: allRecords, value: null, ifRevision: records.revision }]),
     { name: rotationRecord, value: null, ifRevision: records.get(rotationRecord)?.revision ?? 0 },
-    ...replacementOf(records, { cert, key, unknownTo, ended, endedAt, missedBy: waiting, exposedBy }),
+    ...replacementOf(records, { cert, key, unknownTo, ended, endedAt, endedFingerprint, missedBy: waiting, exposedBy }),
   ]);
+}
+
+/** Records when the last holder has released the old CA, so that a new leader continues the same delay. */
+async function updateRelease(call: Call): Promise<void> {
+  const { context } = call;
+  const { records } = context.node;
+  const stored = rotationIn(records);
+  if (stored?.awaitsClients !== true) return;
+  const { releasedAt, ...held } = stored;
+  const isReleased = holdersOfOldCa(context).length === 0;
+  if (isReleased === (releasedAt !== undefined)) return;
+  const delayMs = hasRenewingClients(records) ? releaseDelayMs : 0;
+  const rotation: Rotation = isReleased ? { ...held, releasedAt: context.platform.wallTime() + delayMs } : held;
+  const ifRevision = records.get(rotationRecord)?.revision ?? 0;
+  await changeRecords(call, [{ name: rotationRecord, value: JSON.stringify(rotation), ifRevision }]);
+}
+
+/** The CA that the rotation in progress ends, or else the next rotation. */
+function oldCaIn(records: Records): string {
+  const authority = requireAuthority(records);
+  return (authority.previous ?? authority).cert;
+}
+
+function holdersOfOldCa(context: ServiceContext): readonly Holder[] {
+  return holdersOf(context, context.platform.cryptography.keyIdOf(oldCaIn(context.node.records)));
 }
 
 function caStatus(context: ServiceContext): Json<"caStatus"> {
   const { node } = context;
   const { fingerprintOf } = context.platform.cryptography;
   const unconfirmed = membersToAdopt(node);
-  const { cert, previous, unknownTo = [], missedBy = [], exposedBy = [] } = authorityToRotate(node);
+  const authority = authorityToRotate(node);
+  const { cert, previous, unknownTo = [], missedBy = [], exposedBy = [], endedAt, endedFingerprint = null } = authority;
   // The other members cannot confirm before these have their certificates.
   const lacking = unconfirmed.filter((id) => !hasCertificate(node.records, id));
   const waiting = lacking.length > 0 ? lacking : unconfirmed;
   const removed = node.status(groupZero).members.retired.filter((id) => !unknownTo.includes(id));
   const rotation = rotationIn(node.records);
+  const holders = rotation === null ? [] : holdersOfOldCa(context);
   return {
     ca: cert + (previous?.cert ?? ""),
     fingerprint: fingerprintOf(cert),
     previous:
       previous === undefined || rotation === null
         ? null
-        : { fingerprint: fingerprintOf(previous.cert), ends_at: new Date(rotation.endsAt).toISOString() },
+        : { fingerprint: fingerprintOf(previous.cert), ...endJson(rotation, holders, context.platform.wallTime()) },
+    held_by: holders.map(holderJson),
+    ended: endedAt === undefined ? null : { fingerprint: endedFingerprint, at: isoText(endedAt) },
     waiting_for: waiting.filter((id) => !missedBy.includes(id)),
     missed_by: waiting.filter((id) => missedBy.includes(id)),
     exposed_to: [...removed, ...waiting.filter((id) => exposedBy.includes(id))],
     inherited: isInheritedCa(node.records, cert),
   };
+}
+
+function endJson(
+  { endsAt, awaitsClients, releasedAt }: Rotation,
+  holders: readonly Holder[],
+  now: number,
+): Omit<NonNullable<Json<"caStatus">["previous"]>, "fingerprint"> {
+  const lastExpiry = holders.reduce((last, { expiresAt }) => Math.max(last, expiresAt), releasedAt ?? now);
+  return {
+    ends_at: isoText(endsAt ?? lastExpiry),
+    has_deadline: endsAt !== null,
+    awaits_clients: awaitsClients === true,
+  };
+}
+
+function holderJson({ certificate, machine, expiresAt }: Holder): NonNullable<Json<"caStatus">["held_by"]>[number] {
+  const { serial, name = "", host, lifetimeMs, machines = [] } = certificate;
+  const renewable = host === undefined && lifetimeMs !== null;
+  return { serial, name, machine, renewable, shared: machines.length > 1, expires_at: isoText(expiresAt) };
 }
 
 function authorityToRotate({ records }: NodeService): Authority {
@@ -134,6 +210,7 @@ async function successorOf(current: Authority, { node, platform }: ServiceContex
     unknownTo,
     ended: current.ended ?? [],
     ...(current.endedAt !== undefined && { endedAt: current.endedAt }),
+    ...(current.endedFingerprint !== undefined && { endedFingerprint: current.endedFingerprint }),
     previous: { cert: current.cert, crossCert: await cryptography.signAuthority(current, next.cert) },
   };
 }

@@ -40,13 +40,20 @@ export interface Authority extends KeyPair {
   readonly ended?: readonly string[];
   /** When the first of `ended` has ended, in milliseconds since 1970. Format (0.5.0): the record lacks it. */
   readonly endedAt?: number;
+  /** The fingerprint of that CA. Format (0.7.0): the record lacks it. */
+  readonly endedFingerprint?: string;
   /** The CA that is being replaced, and the new CA as signed by it, for clients and nodes that know only the old one. */
   readonly previous?: { readonly cert: string; readonly crossCert: string };
 }
 
+/** Times are in milliseconds since 1970. Below the level `renewal`, a rotation has a deadline and awaits no clients. */
 export interface Rotation {
-  /** The old CA ends no earlier than this. Milliseconds since 1970. */
-  readonly endsAt: number;
+  /** The deadline, from which the old CA ends even if clients hold it up. Null if there is none. */
+  readonly endsAt: number | null;
+  /** Set if the old CA also ends once no listed client holds it up. */
+  readonly awaitsClients?: true;
+  /** When the old CA may end for that reason. The leader sets it while no listed client holds up that CA. */
+  readonly releasedAt?: number;
   /** Whether a quorum suffices, instead of all members. */
   readonly isForced: boolean;
 }

@@ -107,7 +107,7 @@ export class Revocations {
     const { cluster, requested } = this;
     const reason = `the CA ${cluster.cryptography.keyIdOf(ca)} has ended`;
     cluster.trace.note(missedBy.length, () => `${reason}, without [${missedBy.join()}]`);
-    check(cluster.wallTime() >= requested.endsAt, "U18", () => `${reason} during its overlap`);
+    check(cluster.wallTime() >= (requested.endsAt ?? 0), "U18", () => `${reason} during its overlap`);
     check(
       requested.isForced || missedBy.length === 0,
       "U18",

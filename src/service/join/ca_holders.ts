@@ -1,0 +1,47 @@
+/** Finds the listed clients that the end of a CA would lock out. A client that is not listed is unknown to the cluster. */
+import { issuedIn, revocationOf, type StoredCertificate } from "../access/certificate_records.ts";
+import type { ServiceContext } from "../context.ts";
+import type { Records } from "./join_records.ts";
+
+/** A certificate of the CA that is still valid, on one machine. */
+export interface Holder {
+  readonly certificate: StoredCertificate;
+  /** Null if no machine has presented the certificate. */
+  readonly machine: string | null;
+  readonly expiresAt: number;
+}
+
+/** The leader asks several times per second, for as long as a rotation lasts. */
+const unrevokedCache = new WeakMap<Records, readonly StoredCertificate[]>();
+
+/** The holders of the CA with the key id `ca`, in the order of their records. */
+export function holdersOf({ node, access: { rules }, platform }: ServiceContext, ca: string): readonly Holder[] {
+  const now = platform.wallTime();
+  return unrevokedIn(node.records)
+    .filter(({ name = "" }) => !rules.enabled || rules.users.has(name))
+    .flatMap((certificate) => holdersOfKey(certificate, ca, now));
+}
+
+/** Whether any listed certificate is in a context that renews it. */
+export function hasRenewingClients(records: Records): boolean {
+  return unrevokedIn(records).some(({ machines = [] }) => machines.length > 0);
+}
+
+function unrevokedIn(records: Records): readonly StoredCertificate[] {
+  return unrevokedCache.getOrInsertComputed(records, () =>
+    issuedIn(records).filter((certificate) => revocationOf(records, certificate) === null),
+  );
+}
+
+function holdersOfKey(certificate: StoredCertificate, ca: string, now: number): readonly Holder[] {
+  const { machines, host, expiresAt = -Infinity } = certificate;
+  const valid = machines?.filter((machine) => machine.expiresAt >= now) ?? [];
+  if (valid.length > 0)
+    return valid
+      .filter((machine) => machine.ca === ca)
+      .map((machine) => ({ certificate, machine: machine.name, expiresAt: machine.expiresAt }));
+  // A node renews the certificate of its host. An empty list means that every machine has changed to another key.
+  if (host !== undefined || machines?.length === 0) return [];
+  // This includes a renewal that a machine has saved, and has not presented before its previous certificate expired.
+  return certificate.ca === ca && expiresAt >= now ? [{ certificate, machine: null, expiresAt }] : [];
+}
