@@ -84,7 +84,7 @@ export class Proposer {
     const commands = guarded?.commands ?? body;
     const { changesKeys, changesPolicy } = effectsOf(body);
     const revokes = group === groupZero && changesPolicy && mayRevoke(body, rules);
-    const revokesCertificate = revokes && someCommand(body, isCertificateRevocation);
+    const revokesCertificate = revokes && someCommand(body, endsCertificates);
     // The renewals of many users would otherwise fill the log with authors.
     const author = changesKeys ? authorOf(request, rules) : undefined;
     const end = guarded?.begin();
@@ -140,6 +140,11 @@ function mayRevoke(commands: Uint8Array, before: Rules): boolean {
       isCertificateRevocation(command) ||
       (command.kind === "rules" && decodeRules(command.body()).some((change) => !onlyGrants(change, before))),
   );
+}
+
+function endsCertificates(command: CommandCursor): boolean {
+  if (command.kind !== "rules") return false;
+  return isCertificateRevocation(command) || decodeRules(command.body()).some(({ kind }) => kind === "deleteUser");
 }
 
 function onlyGrants(change: RulesChange, before: Rules): boolean {

@@ -43,8 +43,11 @@ import { applyLease, type LeaseOutcome } from "./lease_commands.ts";
 import { firstUnwritable, mayRenew } from "./lease_permissions.ts";
 import { noRow, type Row } from "./memory/mod.ts";
 import { deleteRange } from "./range_delete.ts";
+import type { Records } from "./records.ts";
+import { afterUserRemoval } from "./removed_users.ts";
 import { applySeal } from "./seal.ts";
 import type { SessionLimits } from "./sessions.ts";
+import { withoutGrantsIn } from "./space_grants.ts";
 import { Spaces } from "./spaces.ts";
 import type { StoreState } from "./store_state.ts";
 import { applyTxn } from "./txn.ts";
@@ -174,8 +177,10 @@ function* applyCompoundCommand(
       break;
     case "rules": {
       const after = yield* runWithinBudget(state.rules.afterInSteps(rulesChangesIn(command.body())), budget);
-      if (after instanceof Rules) state.rules = after;
-      else {
+      if (after instanceof Rules) {
+        state.records = yield* recordsAfterRules(state, after, command.body(), budget);
+        state.rules = after;
+      } else {
         result.status = "rulesRefused";
         result.body = encode(rulesRejection, after);
       }
@@ -186,7 +191,7 @@ function* applyCompoundCommand(
       changeRecords(state, command.body(), result);
       break;
     case "space":
-      changeSpaces(state, command.body(), result);
+      yield* changeSpaces(state, command.body(), result, budget);
       break;
     case "seal":
       raiseLevel(state, featureLevels.seals);
@@ -245,6 +250,22 @@ function* applyCompoundCommand(
   result.revision = keys.revision;
 }
 
+/** The cluster records once the changes in `body` have led to the policy `after`. */
+function* recordsAfterRules(
+  { records, level }: StoreState,
+  after: Rules,
+  body: Uint8Array,
+  budget: WorkBudget,
+): SlicedWork<Records> {
+  if (level < featureLevels.renewal) return records;
+  for (const change of rulesChangesIn(body)) {
+    const isRemoval = change.kind === "deleteUser";
+    if (isRemoval) records = afterUserRemoval(records, after, change);
+    if (budget.spendAndCheck(isRemoval ? 4 * records.size : 1)) yield;
+  }
+  return records;
+}
+
 /** A failed condition and an exceeded size limit both give `preconditionFailed`; the writer can tell which applies. */
 function changeRecords(state: StoreState, body: Uint8Array, result: MutableResult): void {
   const after = state.records.after(decodeRecordChanges(body));
@@ -257,16 +278,20 @@ function raiseLevel(state: StoreState, level: number): void {
   state.level = Math.max(state.level, level);
 }
 
-function changeSpaces(state: StoreState, body: Uint8Array, result: MutableResult): void {
+/** A removal ends the permissions in the space. So does a creation, because a grant can race with a removal, or outlast it below the level. */
+function* changeSpaces(state: StoreState, body: Uint8Array, result: MutableResult, budget: WorkBudget): SlicedWork {
   const change = decodeSpaceChange(body);
   const after = state.spaces.after(change, { level: state.level, revision: state.keys.revision });
-  if (after instanceof Spaces) {
-    if (change.kind === "create") result.body = encode(createdSpace, { id: state.spaces.nextId });
-    state.spaces = after;
-  } else {
+  if (!(after instanceof Spaces)) {
     result.status = "spaceRefused";
     result.body = encode(spaceRejection, after);
+    return;
   }
+  const space = change.kind === "create" ? change : change.kind === "remove" ? state.spaces.byId(change.id) : null;
+  if (space !== null && state.level >= featureLevels.renewal)
+    state.rules = yield* runWithinBudget(withoutGrantsIn(state.rules, space.name), budget);
+  if (change.kind === "create") result.body = encode(createdSpace, { id: state.spaces.nextId });
+  state.spaces = after;
 }
 
 /**

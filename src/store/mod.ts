@@ -24,7 +24,9 @@
  *     sessions.ts           responses to requests with an id
  *     spaces.ts             the directory of spaces
  *     seal.ts               the end of a space that is being removed
+ *     space_grants.ts       the end of the permissions in a space
  *     records.ts            cluster records
+ *     removed_users.ts      the end of the certificates of a user
  *     ../auth/rules.ts      the access policy
  *     state_hash.ts       a hash over all of it, used to compare nodes
  *
@@ -42,6 +44,7 @@ export { ValueCache, type ValueLoad, type ValueStorage } from "./memory/mod.ts";
 export { OrderCache } from "./order_cache.ts";
 export type { CursorRange, RangeCursor } from "./range_cursor.ts";
 export { Records } from "./records.ts";
+export { issuedRecordPrefix, removalOf, removedUserPrefix, revokedRecordPrefix } from "./removed_users.ts";
 export { sealIn, unsealing } from "./seal.ts";
 export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";

@@ -52,8 +52,8 @@ export class Records {
     return [...this.byName.values()].filter(({ name }) => name.startsWith(prefix));
   }
 
-  /** The records after all of `changes`, or the reason why none is applied. */
-  after(changes: readonly RecordChange[]): Records | "conflict" | "full" {
+  /** The records after all of `changes`, or the reason why none is applied. Records above `bytesMax` may only shrink. */
+  after(changes: readonly RecordChange[], bytesMax = recordsBytesMax): Records | "conflict" | "full" {
     const revision = this.revision + 1;
     const byName = new Map(this.byName);
     let { bytes } = this;
@@ -65,7 +65,7 @@ export class Records {
       else byName.set(name, { name, value, revision });
       bytes += bytesOf(byName.get(name));
     }
-    return bytes > recordsBytesMax ? "full" : new Records(revision, byName, bytes);
+    return bytes > Math.max(bytesMax, this.bytes) ? "full" : new Records(revision, byName, bytes);
   }
 
   encode(): Uint8Array {

@@ -34,6 +34,16 @@ export const storedRight = fields({
 const blank = { name: unused(shortText, ""), role: unused(shortText, ""), secret: unused(retainedBytes, noBytes) };
 const named = { ...blank, name: shortText };
 
+/** A time in the place of `secret`. Format (0.7.0): the field is empty, and any bytes are accepted. */
+const timeAsSecret = codec<number | undefined>(
+  (writer, time) => retainedBytes.write(writer, time === undefined ? noBytes : Buffer.from(`${time}`)),
+  (reader) => {
+    const text = Buffer.from(retainedBytes.read(reader)).toString("latin1");
+    return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
+  },
+  retainedBytes.skip,
+);
+
 const rulesChange = variants(
   {
     /** Requires a user for every later request. `secret` signs the users' tokens. */
@@ -42,7 +52,8 @@ const rulesChange = variants(
     /** `secret` is the password digest. It is empty for a user that authenticates only by certificate. */
     addUser: [3, { ...named, secret: retainedBytes }],
     setPassword: [4, { ...named, secret: retainedBytes }],
-    deleteUser: [5, named],
+    /** `wallTimeMs` is the proposer's Unix time. From the level `renewal` on, it dates the end of the user's certificates. */
+    deleteUser: [5, { name: shortText, role: blank.role, wallTimeMs: timeAsSecret }],
     addRole: [6, named],
     deleteRole: [7, named],
     /** Grants a role to a user, or revokes it. */

@@ -13,6 +13,7 @@ import {
   decodeCompact,
   decodeEvict,
   decodeLease,
+  decodeLevel,
   decodeOnce,
   decodeRules,
   decodeSpaceChange,
@@ -20,6 +21,7 @@ import {
   defaultSettings,
   defaultSpace,
   expiryAuthor,
+  featureLevels,
   noAuthor,
   payloadCursor,
   payloadStamp,
@@ -71,6 +73,7 @@ export class Reference {
   /** Whether the current leader has named an author, and therefore knows the feature level. */
   isSealed = false;
   private hasNamedAuthor = false;
+  private level = 0;
   private readonly written = new Set<ValueId>();
   private readonly rejected = new Set<ValueId>();
   /** When the first node began to apply the next entry. */
@@ -83,6 +86,7 @@ export class Reference {
   /** Begins with the state that `saved` had after entry `index`. */
   restore(saved: Reference, index: Index): void {
     this.isRestored = true;
+    this.level = featureLevels.epochs;
     this.states[0] = saved.stateAt(saved.positionOf(index));
     while (this.appliedIndex < index) this.positions.push(0);
     this.requests = saved.requests.at(index);
@@ -186,7 +190,10 @@ export class Reference {
       case "rules":
         return this.step((store) => store.changePolicy(decodeRules(cursor.body())));
       case "space":
-        return this.spaces.change(decodeSpaceChange(cursor.body()), index);
+        return this.changeSpaces(decodeSpaceChange(cursor.body()));
+      case "level":
+        this.level = Math.max(this.level, decodeLevel(cursor.body()));
+        return;
       case "seal":
         this.isSealed = true;
         return;
@@ -203,6 +210,13 @@ export class Reference {
       default:
         return this.execute(commandAt(cursor));
     }
+  }
+
+  /** A space begins and ends without permissions. */
+  private changeSpaces(change: SpaceChange): void {
+    const name = this.spaces.change(change, this.entry.index);
+    if (name !== null && this.level >= featureLevels.renewal)
+      this.step((store) => (store.policy = store.policy.withoutSpace(name)));
   }
 
   private applyLease(request: LeaseCommand, permissions: readonly Permission[] | null): void {
@@ -344,12 +358,19 @@ class ReferenceSpaces {
   /** The directory from each index on, newest last. */
   readonly directories: { readonly index: Index; readonly change: SpaceChange; readonly text: string }[] = [];
 
-  change(change: SpaceChange, index: Index): void {
+  /** Returns the name of the space that was created or removed, if any. */
+  change(change: SpaceChange, index: Index): string | null {
     const { names } = this;
-    if (change.kind === "remove") names.delete(change.id);
-    else if (change.kind === "create" && ![defaultSpace, ...names.values()].includes(change.name))
-      names.set(++this.createdCount, change.name);
+    let name: string | null = null;
+    if (change.kind === "remove") {
+      name = names.get(change.id) ?? null;
+      names.delete(change.id);
+    } else if (change.kind === "create" && ![defaultSpace, ...names.values()].includes(change.name)) {
+      ({ name } = change);
+      names.set(++this.createdCount, name);
+    }
     this.directories.push({ index, change, text: textOf(names) });
+    return name;
   }
 
   /** The group of the space with this name, if it exists. */

@@ -37,16 +37,24 @@ export class ReferencePolicy {
 
   /** The policy after all changes, or the reason why none of them applies. */
   after(changes: readonly RulesChange[]): ReferencePolicy | PolicyRejection {
-    const next = new ReferencePolicy();
-    next.revision = this.revision + 1;
-    next.enabledAt = this.enabledAt;
-    next.users = new Map(this.users);
-    next.roles = new Map(this.roles);
+    const next = this.successor();
     for (const change of changes) {
       const rejection = next.apply(change);
       if (rejection !== null) return rejection;
     }
     return next.enabled && !next.users.keys().some((name) => next.isRoot(name)) ? "lastRoot" : next;
+  }
+
+  /** The policy without the permissions in `space`. No call can use them any more, so this revokes nothing. */
+  withoutSpace(space: string): ReferencePolicy {
+    if (!this.roles.values().some((permissions) => permissions.some((one) => one.space === space))) return this;
+    const next = this.successor();
+    for (const [role, permissions] of this.roles)
+      next.roles.set(
+        role,
+        permissions.filter((one) => one.space !== space),
+      );
+    return next;
   }
 
   isRoot(user: string): boolean {
@@ -57,6 +65,15 @@ export class ReferencePolicy {
     if (this.isRoot(user)) return [{ space, access: "readwrite", start: "", end: openEnd }];
     const all = this.users.get(user)?.roles.flatMap((role) => this.roles.get(role) ?? []) ?? [];
     return all.filter((permission) => permission.space === space);
+  }
+
+  private successor(): ReferencePolicy {
+    const next = new ReferencePolicy();
+    next.revision = this.revision + 1;
+    next.enabledAt = this.enabledAt;
+    next.users = new Map(this.users);
+    next.roles = new Map(this.roles);
+    return next;
   }
 
   private apply(change: RulesChange): PolicyRejection | null {
