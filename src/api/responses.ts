@@ -113,6 +113,10 @@ export const memberChangeResult = z.object({
   after: memberSets,
   removed: ids.optional().describe("for set: the unlisted voters, which leave permanently"),
   needs_ca_rotation: z.boolean().optional().describe("set if a removed member still has the key of the cluster's CA"),
+  revoked_own_certificate: z
+    .boolean()
+    .optional()
+    .describe("set if the request used the certificate of a removed host, which no longer works"),
   unverified,
   recent_scrubs: z
     .array(z.object({ id: z.int(), age_ms: number.describe("how long ago the scrub began") }))
@@ -374,6 +378,7 @@ export const spaceRemoveResult = z.object({
       "only after a forced removal: possible voters that have not confirmed it; if they still run, they may accept " +
         "writes that will be lost",
     ),
+  roles: z.array(text).optional().describe("the roles that have lost their permissions in the space, if any"),
 });
 export const authEnabled = z.object({ enabled: z.boolean() });
 export const authStatus = z.object({ enabled: z.boolean(), user: text.nullable(), roles: z.array(text) });

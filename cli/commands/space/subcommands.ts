@@ -8,6 +8,7 @@ import type { Admin } from "../../../src/client/admin.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 import { unfinishedMoveError } from "../../../src/api/unfinished_move.ts";
+import { escapeName } from "../../output/escape.ts";
 import { warn } from "../../output/output.ts";
 import { nodesWith } from "../../../src/lib/phrases.ts";
 import { adminOf } from "../../client/admin.ts";
@@ -85,7 +86,7 @@ export async function remove({ name, force, yes }: RequestOf<"space rm">, contex
   // The node always rejects the removal of the default space.
   if (!yes && name !== defaultSpace) await confirm(name, force, context);
   const response = await adminOf(context).removeSpace(name, { force });
-  const { unconfirmed } = response;
+  const { unconfirmed, roles } = response;
   if (unconfirmed !== undefined) {
     warn(
       `${nodesWith(unconfirmed, "has", "have")} not confirmed the removal: voters that still run may grant locks and ` +
@@ -93,6 +94,8 @@ export async function remove({ name, force, yes }: RequestOf<"space rm">, contex
     );
   }
   context.output.confirmation(response, `ok removed space ${name}`);
+  if (roles !== undefined)
+    context.output.note(`these roles have lost their permissions in ${name}: ${roles.map(escapeName).join(", ")}`);
 }
 
 /** Returns if the user confirms. Throws USAGE for any other answer, or if there is no terminal to prompt on. */

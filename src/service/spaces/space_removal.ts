@@ -30,9 +30,25 @@ export interface Removal {
   readonly force: boolean;
 }
 
-/** Removes the space and all of its data. Returns the nodes that may keep serving it, which is none unless `force` is set. */
-export async function removeSpace(call: Call, { name, force }: Removal): Promise<readonly NodeId[]> {
-  return remove(call, { space: await newestSpace(call, name, "remove"), force });
+export interface RemovedSpace {
+  /** The nodes that may keep serving the space, which is none unless `force` is set. */
+  readonly unconfirmed: readonly NodeId[];
+  /** The roles that have lost permissions with the space. */
+  readonly roles: readonly string[];
+}
+
+/** Removes the space with all of its data, and the permissions in it. */
+export async function removeSpace(call: Call, { name, force }: Removal): Promise<RemovedSpace> {
+  const space = await newestSpace(call, name, "remove");
+  const before = rolesIn(call, name);
+  const unconfirmed = await remove(call, { space, force });
+  const after = rolesIn(call, name);
+  return { unconfirmed, roles: [...before.difference(after)] };
+}
+
+function rolesIn({ context: { access } }: Call, name: string): ReadonlySet<string> {
+  const roles = access.rules.roles.entries().filter(([, rights]) => rights.some(({ space }) => space === name));
+  return new Set(roles.map(([role]) => role));
 }
 
 const remove = operation<{ readonly space: Space; readonly force: boolean }, readonly NodeId[]>({

@@ -42,8 +42,8 @@ export const spaceHandlers = routeHandlers({
     return { ...space, voters: space.wanted_voters ?? exchange.context.node.status(groupZero).members.voters };
   },
   async "DELETE /v1/spaces/{space}"(exchange, { name, query }) {
-    const unconfirmed = await removeSpace(exchange, { name, force: query.force ?? false });
-    return { removed: name, ...(unconfirmed.length > 0 && { unconfirmed }) };
+    const { unconfirmed, roles } = await removeSpace(exchange, { name, force: query.force ?? false });
+    return { removed: name, ...(unconfirmed.length > 0 && { unconfirmed }), ...(roles.length > 0 && { roles }) };
   },
 });
 
