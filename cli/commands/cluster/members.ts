@@ -271,6 +271,8 @@ function unlessDone(
 
 function printChange(context: Context, change: Change, text: string): void {
   context.output.confirmation(change, stdoutIsTerminal() ? withKnownHosts(text, context) : text); // scripts compare the line
+  if (change.revoked_own_certificate === true)
+    context.output.note("the certificate of this context has ended with its host; continue on a host of the cluster");
   if (change.needs_ca_rotation === true)
     noteCommand(
       ["a removed host keeps the CA key, and with it full access, until you run: ", rotationCommand()],

@@ -49,8 +49,8 @@ const utf8 = new TextEncoder();
 
 /** How many forwarded clients are cached. Each gets a new delegation token every few minutes. */
 const forwardedMax = 10_000;
-/** Enough for a user name of the maximum length. */
-const cachedTokenLengthMax = 256;
+/** Enough for a user name of the maximum length, in the claims and in the description of its certificate. */
+const cachedTokenLengthMax = 768;
 
 export interface RpcServiceOptions {
   readonly context: ServiceContext;

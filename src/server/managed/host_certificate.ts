@@ -1,4 +1,4 @@
-/** Keeps the certificate of root on this host in the cluster's list, and replaces it when it is revoked. */
+/** Keeps the certificate of root on this host in the cluster's list, replaces it when it has ended, and ends those of removed hosts. */
 import { splitPem } from "../../net/tls/pem.ts";
 import {
   certificateId,
@@ -8,6 +8,7 @@ import {
   revokedIn,
 } from "../../service/access/certificate_records.ts";
 import { addCertificate } from "../../service/access/certificates.ts";
+import { revokeRemovedHosts } from "../../service/access/removed_hosts.ts";
 import type { Records } from "../../service/join/join_records.ts";
 import type { BackgroundTask } from "../background_task.ts";
 import type { PkiDirectory } from "./pki_directory.ts";
@@ -42,6 +43,24 @@ export function hostCertificateTask({ pki, issuedCount, replace }: HostCertifica
         else if (!issuedIn(records).some((one) => one.host && certificateId(one) === certificateId(own)))
           await addCertificate(call, pem, host);
       }
+      handled = { records, count };
+      return false;
+    },
+  };
+}
+
+/** Completes each removal that has not revoked the certificates of its host, such as the removal of a leader. */
+export function removedHostsTask(): BackgroundTask {
+  let handled: { readonly records: Records; readonly count: number } | null = null;
+  return {
+    failure: "cannot revoke the certificate of root on a removed host",
+    intervalMs: 250,
+    async run(call) {
+      const { node } = call.context;
+      if (!node.isEstablishedLeader(0)) return node.view(0).removed;
+      const { records } = node;
+      const count = node.status(0).members.retired.length;
+      if (handled?.records !== records || handled.count !== count) await revokeRemovedHosts(call);
       handled = { records, count };
       return false;
     },

@@ -4,6 +4,7 @@ import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type ListenAddress, listenAt } from "../../api/listen_address.ts";
 import { isMemberName, memberSubject, certificateLifetimeMsDefault } from "../../net/tls/member_certificate.ts";
+import { hostSubject } from "../../net/tls/host_subject.ts";
 import type { NodeService, Node } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import { floorObstacleOf } from "../../service/errors.ts";
@@ -22,7 +23,7 @@ import {
 import { finishReplacement } from "../../service/join/replacement.ts";
 import { parseAddress, isSameAddress } from "../addresses.ts";
 import type { BackgroundTask } from "../background_task.ts";
-import { hostCertificateTask } from "./host_certificate.ts";
+import { hostCertificateTask, removedHostsTask } from "./host_certificate.ts";
 import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
 import type { NodeSettings } from "../settings.ts";
 import { isWildcard } from "../../lib/hosts.ts";
@@ -81,7 +82,14 @@ export class PkiMaintenance {
       issuedCount: () => this.rootsIssued,
       replace: () => this.inTurn(() => this.renewRoot({ isRevoked: true })),
     });
-    return [this.rotationTask(tls), this.joinTask(), this.renewalTask(), this.removalTask(), hostCertificate];
+    return [
+      this.rotationTask(tls),
+      this.joinTask(),
+      this.renewalTask(),
+      this.removalTask(),
+      hostCertificate,
+      removedHostsTask(),
+    ];
   }
 
   /** Needs no other node, so it also works for certificates that expired while the whole cluster was down. */
@@ -142,7 +150,9 @@ export class PkiMaintenance {
 
   private async renewRoot({ isRevoked }: { readonly isRevoked: boolean }): Promise<void> {
     const { certLifetime = certificateLifetimeMsDefault } = this.settings;
-    if (!(await this.pki.renew("root", { commonName: rootRole }, certLifetime, { isRevoked }))) return;
+    const { self, clusterId } = this.member;
+    if (!(await this.pki.renew("root", hostSubject(rootRole, { id: self.id, clusterId }), certLifetime, { isRevoked })))
+      return;
     this.rootsIssued++;
     if (isRevoked) this.logger.log("info", "the revoked certificate of root was replaced");
   }

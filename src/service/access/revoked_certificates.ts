@@ -1,20 +1,23 @@
-/** Decides whether a request uses a client certificate that the cluster has revoked, or that has expired. */
+/** Decides whether a request uses a client certificate that the cluster has revoked, or that has expired or ended. */
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { Revocations } from "../../net/http/types.ts";
 import { serialOf } from "../../net/tls/serial_number.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
+import { groupZero } from "../group.ts";
 import type { Records } from "../join/join_records.ts";
 import { isMemberCertificate } from "./ca_trust.ts";
 import type { Credentials } from "./caller.ts";
 import { certificateIds, revokedRecordPrefix } from "./certificate_records.ts";
+import type { EndedCertificates } from "./ended_certificates.ts";
 import type { ExpiredCertificates } from "./expired_certificates.ts";
 import { writeForwardedCertificates } from "./forwarded_certificates.ts";
 import type { NodeCertificates } from "./node_certificates.ts";
 import { clientRejected } from "./access_errors.ts";
 
-export type PresentedCertificates = Pick<Credentials, "certificate" | "forwarded">;
+export type PresentedCertificates = Pick<Credentials, "certificate" | "forwarded"> &
+  Partial<Pick<Credentials, "commonName">>;
 
 /** How often the certificates of the members are read while a revoked number is rejected or exempt. Milliseconds. */
 const probeIntervalMs = { rejected: 1000, exempt: 10_000 };
@@ -34,11 +37,13 @@ export class RevokedCertificates implements Revocations {
     /** Set if the nodes use the CA of the operator. */
     private readonly members: NodeCertificates | null = null,
     private readonly expired: ExpiredCertificates | null = null,
+    private readonly ended: EndedCertificates | null = null,
   ) {
     let announced = 0;
-    node.onChange(() => {
+    node.onChange((group) => {
       this.readRecords();
-      if (this.revoked.size === announced) return;
+      const hasEnded = group === groupZero && ended?.refresh() === true;
+      if (this.revoked.size === announced && !hasEnded) return;
       announced = this.revoked.size;
       for (const listener of this.listeners) listener();
     });
@@ -64,7 +69,18 @@ export class RevokedCertificates implements Revocations {
   /** The error for a certificate that is revoked, as far as this node has applied the log, or has expired; otherwise null. */
   check(credentials: PresentedCertificates): ProaError | null {
     const expiry = this.expired?.check(credentials.certificate) ?? null;
-    return this.checkRecords(credentials) ?? expiry;
+    return this.checkEnded(credentials) ?? this.checkRecords(credentials) ?? expiry;
+  }
+
+  /** The removal of a user must not stop a node of the same name, which has a certificate of the operator's CA. */
+  private checkEnded(credentials: PresentedCertificates): ProaError | null {
+    const { ended } = this;
+    const { certificate } = credentials;
+    if (ended === null || (certificate === undefined && credentials.forwarded === undefined)) return null;
+    const denial = ended.check(credentials);
+    if (denial === null || certificate?.isServer !== true || this.members === null) return denial;
+    const isOfNode = credentials.commonName === null || idsOf(certificate).some((id) => this.isExempt(id, credentials));
+    return isOfNode ? ended.check({ forwarded: credentials.forwarded }) : denial;
   }
 
   private checkRecords(credentials: PresentedCertificates): ProaError | null {

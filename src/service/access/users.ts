@@ -22,15 +22,16 @@ import { operation } from "../operation.ts";
 import { wrongPassword } from "./access_errors.ts";
 import { usersEvent } from "./audit_events.ts";
 import { Caller } from "./caller.ts";
+import { revokeAfterRemoval, revokeBeforeAddition } from "./former_users.ts";
+import { areOwnPassword } from "./own_password.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
 import { operandWords } from "../../lib/shell_quote.ts";
 import { hasLoneSurrogate } from "../../lib/key_text.ts";
 
-/** Applies all changes or none. Users may change their own password; everything else needs the role root. */
+/** Applies all changes or none. Users may change their own password, as `own_password.ts` decides; everything else needs the role root. */
 export const changeRules = operation<readonly RulesChange[], CommandResult>({
   action: "change users and roles",
-  need: (changes, { caller }) =>
-    changes.every((one) => one.kind === "setPassword" && one.name === caller.user) ? "user" : "root",
+  need: (changes, { caller }) => (areOwnPassword(caller, changes) ? "user" : "root"),
   audit: usersEvent,
   run: change,
 });
@@ -83,13 +84,17 @@ export const signIn = operation<
 
 async function change(call: Call, changes: readonly RulesChange[]): Promise<CommandResult> {
   for (const each of changes) checkExactNames(each);
-  const body = written(writeRules, changes);
-  const batch = { kind: "write", consistency: "linearizable", count: 1, body } as const;
-  return submit(call, batch, (reader) => {
-    const result = readResult(reader);
-    if (result.status === "rulesRefused") throw policyChangeError(decodeStart(rulesRejection, result.body));
-    return result;
+  await revokeBeforeAddition(call, changes);
+  const wallTimeMs = Math.floor(call.context.platform.wallTime());
+  const dated = changes.map((each) => (each.kind === "deleteUser" ? { ...each, wallTimeMs } : each));
+  const batch = { kind: "write", consistency: "linearizable", count: 1, body: written(writeRules, dated) } as const;
+  const result = await submit(call, batch, (reader) => {
+    const read = readResult(reader);
+    if (read.status === "rulesRefused") throw policyChangeError(decodeStart(rulesRejection, read.body));
+    return read;
   });
+  await revokeAfterRemoval(call, changes);
+  return result;
 }
 
 /** The log would hold another name in place of such a name, so the change could reach another user or role. */

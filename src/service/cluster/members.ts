@@ -5,6 +5,8 @@ import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../store/groups/mod.ts";
 import { stalledDiskText } from "../../lib/alarms.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";
+import { ownCaller } from "../access/access.ts";
+import { endRemovedHosts, isOfHostIn } from "../access/removed_hosts.ts";
 import { reauthorize, type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
@@ -61,9 +63,12 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
     if (isApplied && !plan && (request.kind === "promote" || request.kind === "set"))
       await awaitFollowers(call, "they keep trying: repeat the command to wait, and keep all nodes running until then");
     if (!("after" in outcome)) throw membershipError(outcome, node);
+    const removed = plan ? [] : outcome.after.retired.filter((id) => !outcome.before.retired.includes(id));
+    if (outcome.kind === "changed" && removed.length > 0) await endRemovedHosts(call);
     const { unverified } = verification;
     if (unverified !== undefined && !plan) node.integrity.onUnverifiedRemoval(unverifiedText(unverified));
-    return { ...changeResult(request, outcome), ...verification };
+    const isOwn = removed.length > 0 && isOfHostIn(call, removed);
+    return { ...changeResult(request, outcome), ...verification, ...(isOwn && { revoked_own_certificate: true }) };
   },
 });
 
@@ -97,12 +102,14 @@ async function removeDemoted(call: Call, leaving: readonly NodeId[]): Promise<vo
   ];
   const deadline = clock.now() + nodeTimeoutMs(remainingMs(call));
   await awaitFollowers(call, hint);
+  // The caller's certificate would end with one of the steps, and the later steps would be denied.
+  const caller = isOfHostIn(call, leaving) ? ownCaller : call.caller;
   // This node goes last, because a removed node cannot forward requests.
   for (const id of leaving.toSorted((a, b) => Number(a === node.id) - Number(b === node.id))) {
     const next = { request: { kind: "remove", id }, plan: false, isFollowUp: true } as const;
     while (!node.view(groupZero).removed) {
       try {
-        await changeMembers({ ...call, forwardedTo: undefined }, next);
+        await changeMembers({ ...call, caller, forwardedTo: undefined }, next);
         break;
       } catch (cause) {
         if (!(cause instanceof ProaError)) throw cause;
