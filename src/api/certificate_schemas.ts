@@ -1,16 +1,43 @@
 /** The schemas of the responses about client certificates. */
 import { z } from "zod";
-import { positive, text } from "./schema_parts.ts";
+import { boolean, number, positive, text } from "./schema_parts.ts";
 
 const ifKnown = text.nullable().describe("null if the cluster knows only the serial number");
 
 export const clientCertificate = z.strictObject({
-  serial: text.describe("in upper-case hexadecimal"),
+  serial: text.describe("in upper-case hexadecimal; that of the newest renewal"),
   name: ifKnown,
   issuer: ifKnown,
   node: positive.nullable().describe("the member on whose host this is the certificate of root"),
   expires_at: ifKnown,
   revoked_at: text.nullable(),
+  renewable: boolean
+    .optional()
+    .describe("whether its client can renew it; absent for that of a host, and until the cluster knows its key"),
+  contested: boolean.optional().describe("set if clients have presented it with different keys, so one is forged"),
+  machines: z
+    .array(
+      z.strictObject({
+        name: text,
+        expires_at: text,
+        old_ca: boolean.describe("whether the CA that signed it is being replaced"),
+      }),
+    )
+    .optional()
+    .describe("the machines whose context has its key, each with the certificate that it has last presented"),
+});
+export const issuedCertificate = clientCertificate.extend({
+  certificate: text.describe("in PEM, followed by its chain"),
+  ca: text.describe("the CAs that the client must trust, in PEM"),
+});
+export const clientContext = z.strictObject({
+  digest: text.describe("changes when this response would"),
+  endpoints: z.array(text).describe("the client addresses of the members"),
+  ca: text.nullable().describe("the CAs that the client must trust, in PEM; null unless the cluster has its own CA"),
+  certificate: text.nullable().describe("the renewed certificate and its chain, in PEM; null if none is due"),
+  renew_in_ms: number
+    .nullable()
+    .describe("when the newest of the two certificates is due; null if the certificate is not renewed"),
 });
 export const clientCertificates = z.strictObject({
   certificates: z.array(clientCertificate),

@@ -88,6 +88,25 @@ export const certificateRevocation = z.union([
   z.strictObject({ certificate }),
 ]);
 
+export const certificateRequest = z.strictObject({
+  user: text,
+  public_key: text.describe("in PEM"),
+  lifetime_ms: number
+    .min(1000)
+    .optional()
+    .describe(
+      "of the certificate and of each renewal, in whole seconds, and at most that of the CA; default: 365 days",
+    ),
+  renewable: z.boolean().optional().describe("default: true"),
+});
+export const contextRequest = z.strictObject({
+  machine: text
+    .min(1)
+    .max(1024)
+    .optional()
+    .describe("names this copy of the context in the list of certificates; without it, nothing is renewed"),
+});
+
 export const joinTokenRequest = z.strictObject({
   ttl_ms: number.max(3650 * 86_400_000).optional(),
   token: text.optional(),

@@ -355,7 +355,20 @@ export class Admin {
     return this.call("POST /v1/certificates", { body }, "add the certificate", options);
   }
 
-  /** Revokes a client certificate permanently. */
+  /** Issues a client certificate for a public key, and adds it to {@link certificates}. Needs the cluster's own CA. */
+  issueCertificate(body: Json<"certificateRequest">, options?: CallOptions): Promise<Json<"issuedCertificate">> {
+    return this.call("POST /v1/certificates/issued", { body }, "issue the certificate", options);
+  }
+
+  /**
+   * Returns the cluster's CAs and members, and renews the certificate of this connection if it is due. It writes no file.
+   * After storing a new certificate, call it again with that certificate, so that a rotation of the CA stops waiting.
+   */
+  updateContext(body: Json<"contextRequest">, options?: CallOptions): Promise<Json<"clientContext">> {
+    return this.call("POST /v1/context", { body }, "update the context", options);
+  }
+
+  /** Revokes a client certificate permanently, with all earlier and later certificates of its key. */
   revokeCertificate(body: Json<"certificateRevocation">, options?: CallOptions): Promise<Json<"revokedCertificate">> {
     return this.call("POST /v1/certificates/revocations", { body }, "revoke the certificate", options);
   }

@@ -133,6 +133,7 @@ export const errorReasons = [
   "no_annotations", // Compatibility (0.7.0): a node sends it while its cluster is below level 9
   "no_endpoint",
   "open_peer_port",
+  "operator_ca",
   "peer_certificate_refused",
   "shrink",
   "tls_required",

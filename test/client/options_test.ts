@@ -135,6 +135,8 @@ function writesOf({ client, applied, kept, lock, registration }) {
     "admin.revokeJoinToken": ofCluster((o) => admin.revokeJoinToken("t", o)),
     "admin.rotateCa": ofCluster((o) => admin.rotateCa({}, o)),
     "admin.addCertificate": ofCluster((o) => admin.addCertificate({ certificate: "x" }, o)),
+    "admin.issueCertificate": ofCluster((o) => admin.issueCertificate({ user: "u", public_key: "x" }, o)),
+    "admin.updateContext": ofCluster((o) => admin.updateContext({}, o)),
     "admin.revokeCertificate": ofCluster((o) => admin.revokeCertificate({ serial: "01" }, o)),
   };
 }

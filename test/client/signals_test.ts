@@ -45,6 +45,7 @@ const adminArguments: Record<string, readonly unknown[]> = {
   ...{ setAuth: [true], raiseLevel: [1], changeSettings: [{}], compact: [undefined], saveBackup: [() => undefined] },
   ...{ createJoinToken: [{}], rotateCa: [{ replace: "all" }] },
   ...{ addCertificate: [{ certificate: "" }], revokeCertificate: [{ serial: "01" }] },
+  ...{ issueCertificate: [{ user: "u", public_key: "" }], updateContext: [{}] },
 };
 
 const calls: Record<string, Call> = {

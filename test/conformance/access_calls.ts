@@ -111,6 +111,8 @@ const clusterSamples = (backups: string) =>
     "POST /v1/ca/rotation": change({ body: { replace: "0".repeat(64) } }),
     "GET /v1/certificates": root(),
     "POST /v1/certificates": change({ body: { certificate: "" } }),
+    "POST /v1/certificates/issued": change({ body: { user: "nobody", public_key: "" } }),
+    "POST /v1/context": { ...root({ body: {} }), needs: "user" },
     "POST /v1/certificates/revocations": change({ body: { serial: "01" } }),
     "POST /v1/scrub": local("root", { body: {} }),
     "POST /v1/level": local("root", { body: { level: 4 } }),

@@ -31,9 +31,9 @@ function withCa(body, { isManaged = true } = {}): Promise<void> {
       deadline: context.clock.now() + 60_000,
     };
     if (isManaged) await initializeCluster(node, ca, null, platform);
-    const issue = (commonName: string, lifetimeMs: number, signer = ca, from = 0): Promise<string> => {
+    const issue = (commonName: string, lifetimeMs: number, signer = ca, from = 0, key?: string): Promise<string> => {
       const validity = { from: new Date(from), until: new Date(time.now + lifetimeMs) };
-      return cryptography.signPublicKey(signer, `key-of-${commonName}`, {
+      return cryptography.signPublicKey(signer, key ?? cryptography.publicKeyOf(cryptography.newPrivateKey()), {
         kind: "client",
         subject: { commonName },
         validity,
@@ -90,11 +90,11 @@ test("adding a certificate never undoes its revocation", () =>
   }));
 
 test("the certificate of a host is revoked together with its renewals", () =>
-  withCa(async ({ node, call, issue, list }) => {
-    const unlisted = await issue("root", 1000);
+  withCa(async ({ node, call, ca, issue, list }) => {
+    const unlisted = await issue("root", 1000, ca, 0, "key-of-root");
     const host = { node: node.id, clusterId: node.clusterId, keyId: "key-of-root" };
-    await addCertificate(call, await issue("root", 2000), host);
-    await addCertificate(call, await issue("other", 2000), { ...host, keyId: "key-of-other" });
+    await addCertificate(call, await issue("root", 2000, ca, 0, "key-of-root"), host);
+    await addCertificate(call, await issue("other", 2000, ca, 0, "key-of-other"), { ...host, keyId: "key-of-other" });
     await revokeCertificate(call, { certificate: unlisted });
     expect(await list()).toEqual(["other", "root revoked", "root revoked"]);
   }));
@@ -110,7 +110,7 @@ test("a CA, a certificate of another CA and other text cannot be revoked", () =>
 
 test("a full list drops only the revocations that have expired or whose CA has ended", () =>
   withCa(async ({ node, time, cryptography, call, ca, issue }) => {
-    const expiring = await issue("expiring", 1000);
+    const expiring = await issue("expiring", 1000, ca, 0, "key-of-expiring");
     const certificate = cryptography.verify({ cert: expiring, key: "private-key-of-expiring" }, ca.cert);
     await revokeCertificate(call, { certificate: expiring });
     const filler = (_: unknown, at: number) =>

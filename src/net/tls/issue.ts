@@ -76,6 +76,8 @@ export interface CertificateRequest {
   readonly kind: "node" | "client";
   readonly subject: Subject;
   readonly validity: Validity;
+  /** In hexadecimal. Default: a new number. */
+  readonly serial?: string | undefined;
 }
 
 /** Generates a key pair and a certificate for it, signed by `ca`. */
@@ -88,7 +90,7 @@ export async function issueCertificate(ca: KeyPair, request: CertificateRequest)
 export async function signPublicKey(
   ca: KeyPair,
   publicKeyPem: string,
-  { kind, subject, validity }: CertificateRequest,
+  { kind, subject, validity, serial }: CertificateRequest,
 ): Promise<string> {
   const x509 = await loadLibrary();
   const publicKey = new x509.PublicKey(publicKeyPem);
@@ -111,7 +113,7 @@ export async function signPublicKey(
     ...organizations.map((organization) => ({ O: [literal(x509, organization)] })),
     { CN: [literal(x509, commonName)] },
   ];
-  return sign(ca, { subject: new x509.Name(name), publicKey, validity, extensions });
+  return sign(ca, { subject: new x509.Name(name), publicKey, validity, extensions, serial });
 }
 
 /** The library would interpret `#`, quotes and backslashes in a plain string. It leaves a typed value as it is. */
@@ -126,6 +128,7 @@ interface UnsignedCertificate {
   readonly publicKey: PublicKey;
   readonly validity: Validity;
   readonly extensions: Extension[];
+  readonly serial?: string | undefined;
 }
 
 async function sign(ca: KeyPair, unsigned: UnsignedCertificate): Promise<string> {
@@ -141,14 +144,18 @@ async function sign(ca: KeyPair, unsigned: UnsignedCertificate): Promise<string>
 }
 
 /** A key from another tool may be RSA, ECDSA or Ed25519. */
-async function signAs(issuer: Name, keyPem: string, { validity, ...unsigned }: UnsignedCertificate): Promise<string> {
+async function signAs(
+  issuer: Name,
+  keyPem: string,
+  { validity, serial, ...unsigned }: UnsignedCertificate,
+): Promise<string> {
   const x509 = await loadLibrary();
   const key = createPrivateKey(keyPem);
   const signingAlgorithm = algorithmOf(key);
   const pkcs8 = new Uint8Array(key.export({ type: "pkcs8", format: "der" }));
   const certificate = await x509.X509CertificateGenerator.create({
     ...unsigned,
-    serialNumber: newSerialNumber(),
+    serialNumber: serial ?? newSerialNumber(),
     issuer,
     notBefore: validity.from,
     notAfter: validity.until,

@@ -24,6 +24,8 @@ const integerTag = 0x02;
 const digitsMax = 128;
 /** Bounds the work for a typed number. */
 const typedLengthMax = 1024;
+const drawnDigits = 32;
+const renewalDigits = 8;
 
 /** The serial number of a certificate, as {@link integerText} prints it. */
 export function serialNumberIn(der: Uint8Array): string {
@@ -52,6 +54,24 @@ export function serialOf(number: string): Serial {
 /** The texts under which a record may name the number. */
 export function serialForms({ serial, complement }: Serial): readonly string[] {
   return complement === undefined ? [serial] : [serial, complement];
+}
+
+/** Whether the number has the length of those that proa draws, which leaves room for {@link renewedSerial}. */
+export function isDrawnSerial(serial: string): boolean {
+  return serial.length === drawnDigits;
+}
+
+/**
+ * The number of a renewal: that of the first certificate, followed by the second of the renewal. Any certificate therefore
+ * leads to the first, although no record lists the renewals. `renewedAt` is in milliseconds since 1970.
+ */
+export function renewedSerial(first: string, renewedAt: number): string {
+  return first + (Math.floor(renewedAt / 1000) >>> 0).toString(16).toUpperCase().padStart(renewalDigits, "0");
+}
+
+/** The number of the first certificate, if `serial` has the length of a {@link renewedSerial}; otherwise null. */
+export function firstSerialOf(serial: string): string | null {
+  return serial.length === drawnDigits + renewalDigits ? serial.slice(0, drawnDigits) : null;
 }
 
 /** Whole bytes in upper-case hexadecimal, without a sign. `digits` must be hexadecimal. */

@@ -15,6 +15,8 @@ import { durationMs } from "../../lib/duration.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { userJson, roleJson, rightOf } from "../../service/access/rules_json.ts";
 import { addCertificate, listCertificates, revokeCertificate } from "../../service/access/certificates.ts";
+import { issueClientCertificate } from "../../service/access/certificate_issue.ts";
+import { updateContext } from "../../service/access/client_context.ts";
 import { checkedName } from "../../service/access/policy_limits.ts";
 import type { RulesChange } from "../../wire/mod.ts";
 import { authorize, awaitApplied, afterChange } from "../../service/call.ts";
@@ -51,6 +53,8 @@ export const accessHandlers = routeHandlers({
 
   "GET /v1/certificates": (exchange) => listCertificates(exchange),
   "POST /v1/certificates": (exchange, { body }) => addCertificate(exchange, body.certificate),
+  "POST /v1/certificates/issued": (exchange, { body }) => issueClientCertificate(exchange, body),
+  "POST /v1/context": (exchange, { body }) => updateContext(exchange, body),
   "POST /v1/certificates/revocations": (exchange, { body }) => revokeCertificate(exchange, body),
 
   "GET /v1/users": async (exchange) => ({ users: [...(await readPolicy(exchange)).users.values()].map(userJson) }),

@@ -7,7 +7,7 @@ import { listText } from "../../lib/phrases.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import { normalSerial, type Serial, serialForms, type TypedSerial } from "../../net/tls/serial_number.ts";
 import type { CertificateIdentity, Cryptography } from "../join/cryptography.ts";
-import { certificateId, type StoredCertificate } from "./certificate_records.ts";
+import { certificateId, hasSerial, type StoredCertificate } from "./certificate_records.ts";
 
 /** From this length, the decimal and the hexadecimal reading are so far apart that no CA has issued both. */
 const unambiguousDigitsMin = 10;
@@ -92,9 +92,9 @@ export function certificateCount(text: string): number {
 /** Leaves out the revocations of a number alone, which may be earlier mistakes. */
 function withSerial(known: readonly StoredCertificate[], number: Serial | null): readonly StoredCertificate[] {
   const forms = number === null ? [] : serialForms(number);
-  return known.filter(
-    (one) => one.name !== undefined && serialForms(one).some((form) => forms.includes(normalSerial(form))),
-  );
+  return known
+    .filter(({ name }) => name !== undefined)
+    .filter((one) => forms.some((form) => hasSerial(one, form) || serialForms(one).map(normalSerial).includes(form)));
 }
 
 function labelOf({ serial, name }: StoredCertificate): string {

@@ -1,21 +1,25 @@
 /**
  * The cluster records of client certificates. A certificate is identified by its serial number and its issuer, and not by
  * its fingerprint: the holder of an ECDSA certificate can change the signature, and with it the fingerprint.
+ * One record stands for a certificate and all of its renewals, and keeps the serial number and the issuer of the first.
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
-import { type Serial, serialForms } from "../../net/tls/serial_number.ts";
+import type { ClientCertificate } from "../../net/http/client_connection.ts";
+import { firstSerialOf, type Serial, serialForms } from "../../net/tls/serial_number.ts";
 import { type CommandCursor, type RecordChange, writeRecordChanges, writeRules } from "../../wire/mod.ts";
 import type { Cryptography } from "../join/cryptography.ts";
 import { authorityIn, type Records } from "../join/join_records.ts";
 
 /** Followed by a {@link certificateId}. Holds a {@link StoredCertificate}. */
 export const issuedRecordPrefix = "certificate/issued/";
-/** The same for a revoked certificate. The name alone decides what is revoked. */
+/** The same for a revoked certificate. It covers the id in its name, the renewals of that certificate, and its key. */
 export const revokedRecordPrefix = "certificate/revoked/";
 
 /** For each of the two prefixes, so that certificates leave room for the other cluster records. */
 export const certificatesMax = 1000;
+/** No certificate is added once the unrevoked ones have this size, so that revocations have room whatever the names are. */
+export const issuedBytesMax = 512 * 1024;
 
 /** Times are in milliseconds since 1970. Of a certificate that was revoked by its number alone, little else is known. */
 export interface StoredCertificate extends Serial {
@@ -24,7 +28,12 @@ export interface StoredCertificate extends Serial {
   readonly name?: string;
   /** Set if the certificate was not valid yet when it was added. */
   readonly validFrom?: number;
+  /** The latest expiry of the certificate and its renewals. */
   readonly expiresAt?: number;
+  /** Set by a restore: the latest expiry of the renewals that the backup may lack. */
+  readonly mayLastUntil?: number;
+  /** When the newest renewal was granted. Its serial number and its validity follow from this. */
+  readonly renewedAt?: number;
   /** With the operator's CA: set if the file did not lead to a CA that the node trusted. */
   readonly isUnverified?: true;
   /** In a cluster with its own CA: the key id of the newest CA that can have signed the certificate. */
@@ -36,6 +45,10 @@ export interface StoredCertificate extends Serial {
   readonly keyId?: string;
   /** The lifetime of each renewal. Null if the certificate must not be renewed. Format (0.7.0): the record lacks it. */
   readonly lifetimeMs?: number | null;
+  /** Set if `keyId` is the key of the first client that presented the certificate, and no administrator has confirmed it. */
+  readonly isClaimed?: true;
+  /** Set if clients have presented the certificate with different keys. */
+  readonly isContested?: true;
   /** The machines whose context has this key, each with the certificate that it has last presented. */
   readonly machines?: readonly Machine[];
 }
@@ -46,7 +59,28 @@ export interface Machine {
   /** The key id of the CA that has signed its certificate. */
   readonly ca: string;
   readonly expiresAt: number;
+  /** Set by a restore: `expiresAt` is only an upper bound. */
+  readonly isAssumed?: true;
 }
+
+/** A record whose certificates the cluster renews while they are valid. */
+export type RenewableCertificate = StoredCertificate & {
+  readonly name: string;
+  readonly keyId: string;
+  readonly lifetimeMs: number;
+};
+
+/** The records, parsed. Each request may need them during a rotation. */
+interface ParsedRecords {
+  readonly issued: readonly StoredCertificate[];
+  readonly revoked: readonly StoredCertificate[];
+  readonly issuedByKey: ReadonlyMap<string | undefined, readonly StoredCertificate[]>;
+  readonly revokedByKey: ReadonlyMap<string | undefined, readonly StoredCertificate[]>;
+}
+
+const parsedRecords = new WeakMap<Records, ParsedRecords>();
+/** A change of the records keeps the identity of the others, so that it costs little parsing. */
+const parsedValues = new WeakMap<{ readonly value: string }, StoredCertificate>();
 
 /** Short, and safe in a header, because it travels with each forwarded request. */
 export function certificateId({ serial, issuer }: Pick<StoredCertificate, "serial" | "issuer">): string {
@@ -63,18 +97,67 @@ export function isSameCertificate(one: StoredCertificate, other: StoredCertifica
 }
 
 export function issuedIn(records: Records): readonly StoredCertificate[] {
-  return records.list(issuedRecordPrefix).map(({ value }) => JSON.parse(value) as StoredCertificate);
+  return parse(records).issued;
 }
 
 export function revokedIn(records: Records): readonly StoredCertificate[] {
-  return records.list(revokedRecordPrefix).map(({ value }) => JSON.parse(value) as StoredCertificate);
+  return parse(records).revoked;
+}
+
+function parse(records: Records): ParsedRecords {
+  return parsedRecords.getOrInsertComputed(records, () => {
+    const issued = records.list(issuedRecordPrefix).map(storedIn);
+    const revoked = records.list(revokedRecordPrefix).map(storedIn);
+    return { issued, revoked, issuedByKey: Map.groupBy(issued, keyOf), revokedByKey: Map.groupBy(revoked, keyOf) };
+  });
+}
+
+function storedIn(record: { readonly value: string }): StoredCertificate {
+  return parsedValues.getOrInsertComputed(record, ({ value }) => JSON.parse(value) as StoredCertificate);
+}
+
+/** Format (0.7.0): only the record of a host's certificate has a key id, and only in `host`. */
+export function keyOf({ keyId, host }: StoredCertificate): string | undefined {
+  return keyId ?? host?.keyId;
+}
+
+/**
+ * The unrevoked record that has the key and the name of `certificate`, or null. A holder of the CA key can copy a serial
+ * number, but not a key. The record may have ended: see {@link endTest}.
+ */
+export function recordOf(
+  records: Records,
+  { keyId, commonName, serialNumber }: Pick<ClientCertificate, "keyId" | "commonName" | "serialNumber">,
+): StoredCertificate | null {
+  const matches = (parse(records).issuedByKey.get(keyId) ?? []).filter(({ name }) => name === commonName);
+  const record = matches.find((one) => hasSerial(one, serialNumber)) ?? matches.at(-1);
+  return record === undefined || revocationOf(records, record) !== null ? null : record;
+}
+
+/** The records of the certificates for this key, including revoked ones. */
+export function recordsOfKey(records: Records, keyId: string): readonly StoredCertificate[] {
+  const { issuedByKey, revokedByKey } = parse(records);
+  return [...(revokedByKey.get(keyId) ?? []), ...(issuedByKey.get(keyId) ?? [])];
+}
+
+/** Whether the record stands for the certificate with this number: as the first one, or as a renewal. */
+export function hasSerial({ serial, ca }: StoredCertificate, number: string): boolean {
+  return serial === number || (ca !== undefined && serial === firstSerialOf(number));
+}
+
+/** The key of a host's certificate is on a disk that also has the CA key, so only its node renews that certificate. */
+export function isRenewable(record: StoredCertificate): record is RenewableCertificate {
+  const { keyId, lifetimeMs, host, revokedAt } = record;
+  return keyId !== undefined && typeof lifetimeMs === "number" && host === undefined && revokedAt === undefined;
 }
 
 /** The revocation that covers `certificate`, or null. */
 export function revocationOf(records: Records, certificate: StoredCertificate): StoredCertificate | null {
   const names = [...certificateIds(certificate), ...serialForms(certificate)];
-  const [record = null] = names.flatMap((name) => records.get(revokedRecordPrefix + name) ?? []);
-  return record === null ? null : (JSON.parse(record.value) as StoredCertificate);
+  const [record] = names.flatMap((name) => records.get(revokedRecordPrefix + name) ?? []);
+  if (record !== undefined) return storedIn(record);
+  const key = keyOf(certificate);
+  return key === undefined ? null : (parse(records).revokedByKey.get(key)?.[0] ?? null);
 }
 
 /** Each certificate once. A certificate may have been added after its revocation, and then tells more about it. */
@@ -92,6 +175,11 @@ export function withRevocation(records: Records, certificate: StoredCertificate)
 
 export function storeChange(certificate: StoredCertificate): RecordChange {
   return { name: recordNameOf(certificate), value: JSON.stringify(certificate) };
+}
+
+/** Stores an unrevoked certificate, unless its record has changed since `records`, for example by a revocation. */
+export function updateChange(records: Records, certificate: StoredCertificate): RecordChange {
+  return { ...storeChange(certificate), ifRevision: records.get(recordNameOf(certificate))?.revision ?? 0 };
 }
 
 export function deleteChange(certificate: StoredCertificate): RecordChange {
@@ -140,5 +228,10 @@ export function endTest(
   now: number,
 ): (certificate: StoredCertificate) => boolean {
   const cas = ownCasIn(records).map(keyIdOf);
-  return ({ expiresAt = Infinity, ca }) => expiresAt < now || (ca !== undefined && !cas.includes(ca));
+  return (one) => lastExpiryOf(one) < now || (one.ca !== undefined && !cas.includes(one.ca));
+}
+
+/** No certificate of the record is valid after this time. */
+export function lastExpiryOf({ expiresAt = Infinity, mayLastUntil = 0 }: StoredCertificate): number {
+  return Math.max(expiresAt, mayLastUntil);
 }

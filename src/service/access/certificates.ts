@@ -2,33 +2,38 @@
 import type { Json } from "../../api/types.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
-import { isoText } from "../../lib/moment.ts";
-import { expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
-import { parseSerial } from "../../net/tls/serial_number.ts";
+import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
+import { firstSerialOf, parseSerial, renewedSerial } from "../../net/tls/serial_number.ts";
 import { readResult, type RecordChange } from "../../wire/mod.ts";
 import { type Call, submit } from "../call.ts";
-import { changeRecords, newestRecords } from "../cluster/records.ts";
+import { newestRecords } from "../cluster/records.ts";
 import type { ServiceContext } from "../context.ts";
-import type { Records } from "../join/join_records.ts";
+import { authorityIn, type Records } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
 import { withoutSuccessor } from "./certificate_expiry.ts";
+import { certificateJson, nodeOf } from "./certificate_json.ts";
+import { storeListed } from "./certificate_list.ts";
 import { chainOf, findBySerial, findLeaf, identitiesIn } from "./certificate_lookup.ts";
 import {
   certificateId,
   certificatesMax,
   deleteChange,
   endTest,
+  hasSerial,
   isSameCertificate,
   issuedIn,
+  keyOf,
   knownIn,
   ownCasIn,
+  recordsOfKey,
   revocationCommands,
   revocationRecords,
   revokedIn,
-  storeChange,
   type StoredCertificate,
   withRevocation,
 } from "./certificate_records.ts";
+import { lifetimeOf, recordsKeys } from "./certificate_renewal.ts";
+import { canVouch } from "./certificate_vouching.ts";
 import { certificateIdsOf } from "./revoked_certificates.ts";
 import { rotationCommand } from "../../lib/rotation_advice.ts";
 
@@ -56,7 +61,10 @@ export const listCertificates = operation({
   },
 });
 
-/** Adds a certificate to the list. This grants nothing, and never undoes a revocation. */
+/**
+ * Adds a certificate to the list. This never undoes a revocation. In a cluster with its own CA it also records the key, so
+ * that the certificate is renewed, unless the caller may be a forger.
+ */
 export async function addCertificate(call: Call, pem: string, host?: StoredCertificate["host"]): Promise<Certificate> {
   await newestRecords(call);
   const leaf = findLeaf(adding, pem, call.context.platform.cryptography);
@@ -67,26 +75,55 @@ const storeIssued = operation<StoredCertificate, Certificate>({
   action: adding,
   need: "root",
   audit: ({ serial, name = null }) => ({ event: "certificate", change: "add", serial, name }),
-  async run(call, certificate) {
+  async run(call, described) {
     const { context } = call;
-    const { records } = context.node;
-    const known = knownIn(records).find((one) => isSameCertificate(one, certificate));
-    const addsHost = known?.host === undefined && certificate.host !== undefined;
-    const verifies = known?.isUnverified === true && certificate.isUnverified === undefined;
-    if (known !== undefined && !addsHost && !verifies) return certificateJson(known, context);
-    const issued = issuedIn(records);
-    const ended = issued.filter(endTestOf(context, records));
-    // The certificates of the hosts are few, and their nodes would repeat the attempt forever.
-    if (issued.length - ended.length >= certificatesMax && certificate.host === undefined)
-      throw new ProaError("TOO_LARGE", `Cannot ${adding}: the list has ${certificatesMax} valid certificates`, {
-        hint: "keep the certificate or its serial number, with which it can still be revoked",
-      });
-    const reported = new Set(issued.length < certificatesMax ? withoutSuccessor(context).map(certificateId) : []);
-    const obsolete = ended.filter((one) => !reported.has(certificateId(one)));
-    await changeRecords(call, [...obsolete.map(deleteChange), storeChange(certificate)]);
-    return certificateJson(withRevocation(records, certificate), context);
+    for (;;) {
+      const isVouchedFor = described.keyId !== undefined && (await canVouch(call));
+      const { records } = context.node;
+      const known = findKnown(knownIn(records), described);
+      const certificate = recordAfterAdding(records, { known, described, isVouchedFor });
+      if (certificate === known || (await storeListed(call, adding, records, certificate)))
+        return certificateJson(withRevocation(records, certificate), context);
+      await newestRecords(call);
+    }
   },
 });
+
+interface Addition {
+  readonly known: StoredCertificate | undefined;
+  readonly described: StoredCertificate;
+  readonly isVouchedFor: boolean;
+}
+
+/** Returns `known` itself if the addition tells nothing new. */
+function recordAfterAdding(records: Records, { known, described, isVouchedFor }: Addition): StoredCertificate {
+  const { keyId, lifetimeMs: _, ...withoutKey } = described;
+  if (keyId === undefined || described.host !== undefined) {
+    const addsHost = known?.host === undefined && described.host !== undefined;
+    const verifies = known?.isUnverified === true && described.isUnverified === undefined;
+    if (known !== undefined && !addsHost && !verifies) return known;
+    return keyId === undefined ? described : { ...withoutKey, keyId };
+  }
+  const ofKey = recordsOfKey(records, keyId);
+  if (known !== undefined) {
+    const isSettled = keyOf(known) !== undefined && known.isClaimed === undefined;
+    if (isSettled || known.revokedAt !== undefined || !isVouchedFor) return known;
+  }
+  // An earlier certificate of a host, which its node has not listed, has a key that is on the disk of that host.
+  const host = ofKey.find((one) => one.host !== undefined)?.host;
+  if (host !== undefined) return { ...withoutKey, keyId, host };
+  if (!isVouchedFor) return { ...withoutKey, lifetimeMs: null };
+  if (known === undefined) return described;
+  const { isClaimed: _claimed, isContested: _contested, ...confirmed } = known;
+  const expiresAt = Math.max(known.expiresAt ?? 0, described.expiresAt ?? 0);
+  return { ...confirmed, expiresAt, keyId, lifetimeMs: described.lifetimeMs ?? null };
+}
+
+/** A renewal may have another issuer than the first certificate. */
+function findKnown(known: readonly StoredCertificate[], described: StoredCertificate): StoredCertificate | undefined {
+  const isRenewal = described.renewedAt !== undefined;
+  return known.find((one) => (isRenewal ? hasSerial(one, described.serial) : isSameCertificate(one, described)));
+}
 
 /** Revokes a certificate for good. Only a serial number must be in the list, and a repeated request is harmless. */
 export const revokeCertificate = operation<Json<"certificateRevocation">, Json<"revokedCertificate">>({
@@ -143,8 +180,10 @@ function targetOfPem(context: ServiceContext, known: readonly StoredCertificate[
   // An old copy of a host's certificate is not listed, but may have the key that the host still uses.
   const keyId = cryptography.keyIdOf(leaf.pem);
   const host = known.find((one) => one.host?.keyId === keyId)?.host;
-  const { revokedAt, host: listedHost = host } = known.find((one) => isSameCertificate(one, described)) ?? {};
-  return { ...described, ...(listedHost && { host: listedHost }), ...(revokedAt !== undefined && { revokedAt }) };
+  const listed = findKnown(known, described);
+  const expiresAt = Math.max(listed?.expiresAt ?? 0, described.expiresAt ?? 0);
+  const { isUnverified: _, ...ofList } = listed ?? described;
+  return { ...described, ...(host && { host }), ...ofList, expiresAt };
 }
 
 const storeRevoked = operation<StoredCertificate, Certificate>({
@@ -156,6 +195,7 @@ const storeRevoked = operation<StoredCertificate, Certificate>({
     rejectLockout(call, certificate);
     const { records } = context.node;
     const revoked = { ...certificate, revokedAt: certificate.revokedAt ?? context.platform.wallTime() };
+    // The write has no condition, so that no renewal can delay it.
     const commands = revocationCommands(revocationChanges(context, records, revoked));
     const batch = { kind: "write", consistency: "linearizable", ...commands } as const;
     if ((await submit(call, batch, readResult)).status !== "ok") throw fullError("the cluster records are full");
@@ -163,26 +203,44 @@ const storeRevoked = operation<StoredCertificate, Certificate>({
   },
 });
 
-/** The holder of a key could use any certificate for it, so the renewals of a host's certificate are revoked together. */
+/** The holder of a key could use any certificate for it, so all certificates of the key are revoked together. */
 function revocationChanges(
   context: ServiceContext,
   records: Records,
   revoked: StoredCertificate & { readonly revokedAt: number },
 ): readonly RecordChange[] {
-  const { host, revokedAt } = revoked;
+  const { revokedAt } = revoked;
+  const key = keyOf(revoked);
   const isTarget = (one: StoredCertificate): boolean => isSameCertificate(one, revoked);
   const hasEnded = endTestOf(context, records);
-  const replaced = issuedIn(records).filter((one) => isTarget(one) || (host && one.host?.keyId === host.keyId));
+  const replaced = issuedIn(records).filter((one) => isTarget(one) || (key !== undefined && keyOf(one) === key));
   const renewals = replaced.filter((one) => !isTarget(one) && !hasEnded(one));
   const others = revokedIn(records).filter((one) => !isTarget(one));
   // Revocations are deleted only to make room, so that a wrong clock rarely gets the chance to undo one.
-  const ended = others.length < certificatesMax ? [] : others.filter(hasEnded);
+  const ended = others.length < certificatesMax ? [] : others.filter(obsolescenceTest(context));
   if (others.length - ended.length >= certificatesMax) throw fullError(`${certificatesMax} certificates are revoked`);
   return [
     ...replaced.map(deleteChange),
     ...ended.flatMap((one) => revocationRecords(one, "delete")),
-    ...[revoked, ...renewals].flatMap((one) => revocationRecords({ ...one, revokedAt }, "store")),
+    ...[revoked, ...renewals].flatMap(({ machines: _, ...one }) => revocationRecords({ ...one, revokedAt }, "store")),
   ];
+}
+
+/**
+ * Returns the test for a revocation that covers no valid certificate. The record may lack the last renewal, which has raced
+ * with the revocation or was lost in a restore. That renewal has a CA that existed at the revocation.
+ */
+function obsolescenceTest(context: ServiceContext): (revoked: StoredCertificate) => boolean {
+  const { records } = context.node;
+  const hasEnded = endTestOf(context, records);
+  const now = context.platform.wallTime();
+  const { ended = [] } = authorityIn(records) ?? {};
+  return (revoked) => {
+    const { lifetimeMs, revokedAt = now, ca = "" } = revoked;
+    if (!hasEnded(revoked)) return false;
+    // The CA after that of the record may have signed the renewal, so that CA must have ended too.
+    return typeof lifetimeMs !== "number" || revokedAt + lifetimeMs + backdateMs < now || ended.indexOf(ca) > 0;
+  };
 }
 
 function fullError(reason: string): ProaError {
@@ -194,7 +252,11 @@ function fullError(reason: string): ProaError {
 /** A node replaces the certificate of its host, so the administrator there keeps access. */
 function rejectLockout({ caller, context }: Call, certificate: StoredCertificate): void {
   const id = certificateId(certificate);
-  const isOwn = certificateIdsOf(caller.credentials).some((own) => own === id || own.startsWith(`${id}-`));
+  const presented = caller.credentials.certificate;
+  const isOwn =
+    certificateIdsOf(caller.credentials).some((own) => own === id || own.startsWith(`${id}-`)) ||
+    (presented !== undefined &&
+      (presented.keyId === keyOf(certificate) || firstSerialOf(presented.serialNumber) === certificate.serial));
   if (isOwn && nodeOf(certificate, context) === null)
     throw invalidRequest(revoking, "this request uses it", "connect with another certificate, or with a password");
 }
@@ -227,16 +289,22 @@ function describe(
   if (cas.length > 0 && ca === undefined)
     throw invalidRequest(action, "the CA of this cluster has not signed it", ["check the context: ", proa`context ls`]);
   const isTrusted = ca !== undefined || leadsToTrustedCa(context, chainOf(pem, text, cryptography));
-  return {
+  const described = {
     serial,
     ...(complement !== undefined && { complement }),
     issuer,
     name: name.slice(0, nameLengthMax),
     ...(from.getTime() > context.platform.wallTime() && { validFrom: from.getTime() }),
     expiresAt: until.getTime(),
-    ...(!isTrusted && { isUnverified: true }),
+    ...(!isTrusted && { isUnverified: true as const }),
     ...(ca !== undefined && { ca: cryptography.keyIdOf(ca) }),
   };
+  if (!recordsKeys(context)) return described;
+  const renewedAt = from.getTime() + backdateMs;
+  const first = firstSerialOf(serial);
+  const renewal = first !== null && renewedSerial(first, renewedAt) === serial ? { serial: first, renewedAt } : null;
+  const lifetimeMs = lifetimeOf(renewal?.serial ?? serial, { validFrom: from.getTime(), expiresAt: until.getTime() });
+  return { ...described, ...renewal, keyId: cryptography.keyIdOf(pem), lifetimeMs };
 }
 
 function leadsToTrustedCa(
@@ -250,16 +318,4 @@ function leadsToTrustedCa(
 
 function endTestOf({ platform }: ServiceContext, records: Records): (certificate: StoredCertificate) => boolean {
   return endTest(records, platform.cryptography, platform.wallTime());
-}
-
-/** The member that replaces the certificate. A restored cluster reuses node ids. */
-function nodeOf({ host }: StoredCertificate, { node }: ServiceContext): number | null {
-  return host?.clusterId === node.clusterId && node.servers.some(({ id }) => id === host.node) ? host.node : null;
-}
-
-function certificateJson(certificate: StoredCertificate, context: ServiceContext): Certificate {
-  const { serial, name = null, issuer = null, expiresAt, revokedAt } = certificate;
-  const timeOf = (ms: number | undefined): string | null => (ms === undefined ? null : isoText(ms));
-  const node = nodeOf(certificate, context);
-  return { serial, name, issuer, node, expires_at: timeOf(expiresAt), revoked_at: timeOf(revokedAt) };
 }

@@ -1,6 +1,7 @@
 /** The cryptography of a cluster's own CA. It decides nothing about trust, so the simulator replaces it and runs the policy. */
 import { fingerprintOf } from "../../auth/join_token.ts";
 import { ProaError } from "../../lib/errors.ts";
+import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { chainLeadsTo, hasSigned } from "../../net/tls/checks.ts";
 import {
   type CertificateDetails,
@@ -29,6 +30,8 @@ export interface Cryptography {
   readonly chainLeadsTo: typeof chainLeadsTo;
   readonly newPrivateKey: typeof newPrivateKey;
   readonly publicKeyOf: typeof publicKeyOf;
+  /** The public key of the certificate that a client has presented. */
+  publicKeyIn(certificate: Pick<ClientCertificate, "chain">): string;
   detailsOf(cert: string, path: string): Pick<CertificateDetails, "name" | "from" | "until" | "alternativeNames">;
   /** Null unless `cert` is a certificate. */
   identityOf(cert: string): CertificateIdentity | null;
@@ -50,6 +53,8 @@ export const x509Cryptography: Cryptography = {
   chainLeadsTo,
   newPrivateKey,
   publicKeyOf,
+  publicKeyIn: ({ chain: [leaf = ""] }) =>
+    parseCertificate(Buffer.from(leaf, "base64"), "a connection").publicKey.export({ type: "spki", format: "pem" }),
   detailsOf: (cert, path) => certificateDetails(parseCertificate(cert, path)),
   identityOf,
   isKeyOf: (key, cert, path) =>

@@ -80,6 +80,8 @@ export const libraryWrites = {
   "Admin.revokeJoinToken": [],
   "Admin.rotateCa": [],
   "Admin.addCertificate": [],
+  "Admin.issueCertificate": [],
+  "Admin.updateContext": [],
   "Admin.revokeCertificate": [],
 } as const;
 

@@ -64,6 +64,12 @@ export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promi
   await ask("POST /v1/certificates/revocations", 400, { serial: "serial=0A" });
   await ask("POST /v1/certificates/revocations", 200, { serial: new X509Certificate(certificate).serialNumber });
   await ask("GET /v1/certificates", 200);
+  const wanted = { user: "ada", public_key: joinBody.public_key };
+  await ask("POST /v1/certificates/issued", 400, { ...wanted, public_key: "none" });
+  await ask("POST /v1/certificates/issued", 200, wanted);
+  await ask("POST /v1/context", 400, { machine: "" });
+  await ask("POST /v1/context", 200, { machine: "web-1" });
+  for (const call of ["POST /v1/certificates/issued", "POST /v1/context"]) await ask(call, 413, " ".repeat(20_000));
   await ask("POST /v1/ca/rotation", 400, { replace: "short" });
   await ask("POST /v1/ca/rotation", 413, " ".repeat(100_000));
   await ask("POST /v1/ca/rotation", 200, { replace: "0".repeat(64) }); // a CA that has ended already
@@ -84,7 +90,8 @@ export async function askJoinWithoutLeader(api: DescribedApi, url: string): Prom
   ])
     await api.ask(url, call, { headers });
   await api.ask(url, "POST /v1/join", { headers, body: JSON.stringify(joinBody) });
-  await api.ask(url, "POST /v1/join/tokens", { headers, body: "{}" });
+  for (const call of ["POST /v1/join/tokens", "POST /v1/context"]) await api.ask(url, call, { headers, body: "{}" });
+  await api.ask(url, "POST /v1/certificates/issued", { headers, body: '{"user":"ada","public_key":""}' });
   for (const call of ["POST /v1/certificates", "POST /v1/certificates/revocations"])
     await api.ask(url, call, { headers, body: '{"certificate":""}' });
   await api.ask(url, "POST /v1/ca/rotation", { headers, body: JSON.stringify({ replace: "0".repeat(64) }) });

@@ -159,6 +159,19 @@ export const adminMethodCalls: Readonly<Record<keyof Admin, CallDraw>> = {
     returning(draw, "GET /v1/certificates", (admin) => admin.certificates(), { certificates: [] }),
   addCertificate: (draw) =>
     returning(draw, "POST /v1/certificates", (admin) => admin.addCertificate({ certificate: absent }), never),
+  issueCertificate: (draw) =>
+    returning(
+      draw,
+      "POST /v1/certificates/issued",
+      (admin) => admin.issueCertificate({ user: absent, public_key: absent }),
+      never,
+    ),
+  updateContext: (draw) =>
+    returning(draw, "POST /v1/context", (admin) => admin.updateContext({ machine: absent }), {
+      ca: null,
+      certificate: null,
+      renew_in_ms: null,
+    }),
   revokeCertificate: (draw) =>
     returning(draw, "POST /v1/certificates/revocations", (admin) => admin.revokeCertificate({ serial: absent }), never),
 };

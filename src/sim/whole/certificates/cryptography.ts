@@ -31,6 +31,7 @@ export class SimCryptography implements Cryptography {
   readonly newPrivateKey = (): string => `private-key-${++this.keys}`;
   readonly publicKeyOf = (key: string): string => key.replace("private-", "");
   readonly keyIdOf = (cert: string): string => this.parse(cert).publicKey;
+  readonly publicKeyIn = ({ chain: [leaf = ""] }: Pick<ClientCertificate, "chain">): string => this.keyIdOf(leaf);
   readonly fingerprintOf = (cert: string): string => createHash("sha256").update(cert).digest("hex");
 
   readonly chainLeadsTo = ([cert, ...issuers]: readonly string[], ca: string): boolean => {
@@ -70,10 +71,11 @@ export class SimCryptography implements Cryptography {
     return Promise.resolve(this.sign(ca.key, this.parse(cert)));
   }
 
-  signPublicKey(ca: KeyPair, publicKey: string, { kind, subject, validity }: CertificateRequest): Promise<string> {
+  signPublicKey(ca: KeyPair, publicKey: string, request: CertificateRequest): Promise<string> {
+    const { kind, subject, validity, serial } = request;
     const from = validity.from.getTime();
     const until = validity.until.getTime();
-    return Promise.resolve(this.sign(ca.key, { ...subject, kind, publicKey, from, until }));
+    return Promise.resolve(this.sign(ca.key, { ...subject, kind, publicKey, from, until }, serial));
   }
 
   /** A new key with a certificate that does not expire, as any holder of `caKey` can issue it. */
@@ -116,8 +118,8 @@ export class SimCryptography implements Cryptography {
     return this.parse(certificate.chain[0] ?? "").hosts?.includes(host) === true ? certificate : null;
   }
 
-  private sign(key: string, content: Omit<Certificate, "issuer" | "serial">): string {
-    const serial = normalSerial(`4${this.fingerprintOf(String(this.issued.size)).slice(0, 31)}`);
+  private sign(key: string, content: Omit<Certificate, "issuer" | "serial">, given?: string): string {
+    const serial = given ?? normalSerial(`4${this.fingerprintOf(String(this.issued.size)).slice(0, 31)}`);
     const certificate = { ...content, serial, issuer: this.publicKeyOf(key) };
     const text = `-----BEGIN CERTIFICATE-----\n${JSON.stringify(certificate)}\n-----END CERTIFICATE-----\n`;
     this.issued.set(text, certificate);

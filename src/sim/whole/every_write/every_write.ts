@@ -26,7 +26,8 @@ import { applyAndUndo, undoNothing, writeLargeRequests } from "./undos.ts";
 type Step = (session: Session) => Promise<unknown>;
 
 /** The cluster of the fault `rotations` makes these. */
-type WriteWithCa = `Admin.${"createJoinToken" | "revokeJoinToken" | "rotateCa" | `${"add" | "revoke"}Certificate`}`;
+type WriteWithCa =
+  `Admin.${"createJoinToken" | "revokeJoinToken" | "rotateCa" | "updateContext" | `${"add" | "issue" | "revoke"}Certificate`}`;
 
 /** The rarest option succeeds in about one of 50 rounds, so only a step that cannot succeed reaches this limit. */
 const roundsMax = 2000;

@@ -1,0 +1,38 @@
+/** Describes the record of a client certificate for the API. */
+import type { Json } from "../../api/types.ts";
+import { isoText } from "../../lib/moment.ts";
+import { renewedSerial } from "../../net/tls/serial_number.ts";
+import type { ServiceContext } from "../context.ts";
+import { isRenewable, type StoredCertificate } from "./certificate_records.ts";
+import { ownCasOf } from "./own_cas.ts";
+
+/** Shows the newest renewal of `certificate`. */
+export function certificateJson(certificate: StoredCertificate, context: ServiceContext): Json<"clientCertificate"> {
+  const { name = null, issuer = null, expiresAt, revokedAt, renewedAt, lifetimeMs, isContested } = certificate;
+  const cas = ownCasOf(context);
+  const timeOf = (ms: number | undefined): string | null => (ms === undefined ? null : isoText(ms));
+  const now = context.platform.wallTime();
+  const machines = (certificate.machines ?? [])
+    .filter((machine) => machine.expiresAt >= now && cas.some(({ keyId }) => keyId === machine.ca))
+    .map(({ name, ca, expiresAt }) => ({ name, expires_at: isoText(expiresAt), old_ca: ca !== cas[0]?.keyId }));
+  return {
+    serial: newestSerialOf(certificate),
+    name,
+    issuer: renewedAt === undefined ? issuer : (cas.find(({ keyId }) => keyId === certificate.ca)?.name ?? issuer),
+    node: nodeOf(certificate, context),
+    expires_at: timeOf(expiresAt),
+    revoked_at: timeOf(revokedAt),
+    ...(lifetimeMs !== undefined && { renewable: isRenewable(certificate) }),
+    ...(isContested && { contested: true }),
+    ...(machines.length > 0 && revokedAt === undefined && { machines }),
+  };
+}
+
+export function newestSerialOf({ serial, renewedAt }: StoredCertificate): string {
+  return renewedAt === undefined ? serial : renewedSerial(serial, renewedAt);
+}
+
+/** The member that replaces the certificate. A restored cluster reuses node ids. */
+export function nodeOf({ host }: StoredCertificate, { node }: ServiceContext): number | null {
+  return host?.clusterId === node.clusterId && node.servers.some(({ id }) => id === host.node) ? host.node : null;
+}

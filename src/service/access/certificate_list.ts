@@ -1,0 +1,58 @@
+/** Stores a certificate that an administrator adds or issues, within the limits of the list. */
+import { ProaError } from "../../lib/errors.ts";
+import type { RecordChange } from "../../wire/mod.ts";
+import type { Call } from "../call.ts";
+import { changeRecords } from "../cluster/records.ts";
+import { type Records, rotationRecord } from "../join/join_records.ts";
+import { withoutSuccessor } from "./certificate_expiry.ts";
+import {
+  certificateId,
+  certificatesMax,
+  deleteChange,
+  endTest,
+  issuedBytesMax,
+  issuedIn,
+  type StoredCertificate,
+  updateChange,
+} from "./certificate_records.ts";
+
+/**
+ * Returns false if `records`, from which the caller has decided, are outdated. Deletes the records of ended certificates.
+ * Throws TOO_LARGE for `action` if the list is full.
+ */
+export function storeListed(
+  call: Call,
+  action: string,
+  records: Records,
+  certificate: StoredCertificate,
+): Promise<boolean> {
+  const { context } = call;
+  const { cryptography } = context.platform;
+  const others = issuedIn(records).filter((one) => certificateId(one) !== certificateId(certificate));
+  const hasEnded = endTest(records, cryptography, context.platform.wallTime());
+  const valid = others.filter((one) => !hasEnded(one));
+  const isNew = others.length === issuedIn(records).length;
+  // The certificates of the hosts are few, and their nodes would repeat the attempt forever.
+  if (isNew && isFull(valid) && certificate.host === undefined)
+    throw new ProaError("TOO_LARGE", `Cannot ${action}: the list has ${valid.length} valid certificates`, {
+      hint: "revoke those that are no longer used; an unlisted certificate can still be revoked with its file",
+    });
+  const reported = new Set(isFull(others) ? [] : withoutSuccessor(context).map(certificateId));
+  const obsolete = others.filter((one) => hasEnded(one) && !reported.has(certificateId(one)));
+  return changeRecords(call, [
+    ...obsolete.map(deleteChange),
+    ...unlessRotationBegins(records),
+    updateChange(records, certificate),
+  ]);
+}
+
+/** Rejects a change that was decided without a rotation, and would be applied during one. */
+export function unlessRotationBegins(records: Records): readonly RecordChange[] {
+  return records.get(rotationRecord) === null ? [{ name: rotationRecord, value: null, ifRevision: 0 }] : [];
+}
+
+function isFull(certificates: readonly StoredCertificate[]): boolean {
+  const nameBytes = 80; // of the record's name and frame
+  const bytes = certificates.reduce((sum, one) => sum + nameBytes + Buffer.byteLength(JSON.stringify(one)), 0);
+  return certificates.length >= certificatesMax || bytes >= issuedBytesMax;
+}

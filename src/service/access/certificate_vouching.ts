@@ -1,0 +1,72 @@
+/**
+ * Decides on whose word the cluster records a key. A recorded key outlives a rotation of the CA, so the word of a caller
+ * whose credentials can be forged from an old disk does not count (docs/internals/design.md#renewal-of-client-certificates).
+ */
+import { pause } from "../../lib/sleep.ts";
+import type { ClientCertificate } from "../../net/http/client_connection.ts";
+import { type Call, catchUp, remainingMs } from "../call.ts";
+import type { ServiceContext } from "../context.ts";
+import { groupZero } from "../group.ts";
+import { isInheritedCa } from "../join/inherited_ca.ts";
+import { authorityIn } from "../join/join_records.ts";
+import { ownCaller } from "./access.ts";
+import { endTest, issuedIn, recordOf } from "./certificate_records.ts";
+import { ownCasOf, signerOf } from "./own_cas.ts";
+
+/** A node lists the certificate of its host shortly after it has issued that certificate. Milliseconds. */
+const listingWaitMsMax = 3000;
+const pollMs = 50;
+
+/** Whether the caller, who has the role root, may have a key recorded. True as of the records that are applied on return. */
+export async function canVouch(call: Call): Promise<boolean> {
+  const { context } = call;
+  const deadline = context.clock.now() + Math.min(listingWaitMsMax, remainingMs(call) / 2);
+  while (!isGenuine(call)) {
+    if (context.clock.now() >= deadline || !mayBeUnlistedHost(call)) return false;
+    await pause(context.clock, pollMs);
+    await catchUp(call);
+  }
+  return true;
+}
+
+function isGenuine({ context, caller }: Call): boolean {
+  const { identity, credentials } = caller;
+  if (caller === ownCaller) return true;
+  const { certificate } = credentials;
+  if (!context.access.rules.enabled) return certificate === undefined || isRecorded(context, certificate);
+  if (identity.kind === "nobody") return false;
+  if (certificate?.commonName === caller.user && isRecorded(context, certificate)) return true;
+  if (identity.kind === "user" && identity.since === null) return false;
+  // The old disks have the secret of the tokens, but only digests of the passwords.
+  const isPassword = identity.kind === "user" && identity.secret === undefined;
+  return isPassword || ownCasOf(context).length === 1;
+}
+
+function isRecorded(context: ServiceContext, certificate: ClientCertificate): boolean {
+  const { node, platform } = context;
+  const record = recordOf(node.records, certificate);
+  if (record === null || endTest(node.records, platform.cryptography, platform.wallTime())(record)) return false;
+  // The key of a host is on the same disk as the key of the old CA.
+  return record.host === undefined || signerOf(context, certificate) === ownCasOf(context)[0];
+}
+
+function mayBeUnlistedHost({ context, caller: { credentials } }: Call): boolean {
+  const { certificate } = credentials;
+  const [ca] = ownCasOf(context);
+  if (certificate?.commonName !== "root" || signerOf(context, certificate) !== ca) return false;
+  const { records, clusterId, servers } = context.node;
+  const hosts = issuedIn(records).filter((one) => one.host?.clusterId === clusterId && one.ca === ca.keyId);
+  return servers.some(({ id }) => !hosts.some(({ host }) => host?.node === id));
+}
+
+/**
+ * Whether the first client that presents a certificate of a record without a key is taken for its owner. That requires
+ * that no rotation runs, and that the cluster knows of no disk outside it with the key of its CA.
+ */
+export function acceptsClaims({ node }: ServiceContext): boolean {
+  const authority = authorityIn(node.records);
+  if (authority === null || authority.previous !== undefined) return false;
+  const { cert, unknownTo = [] } = authority;
+  if (isInheritedCa(node.records, cert)) return false;
+  return node.status(groupZero).members.retired.every((id) => unknownTo.includes(id));
+}

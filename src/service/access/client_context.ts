@@ -1,0 +1,98 @@
+/** Tells a client what its context must follow: the CAs, the members, and the successor of its certificate. */
+import type { Json } from "../../api/types.ts";
+import { crc32 } from "../../lib/checksum.ts";
+import type { ClientCertificate } from "../../net/http/client_connection.ts";
+import { type Call, catchUp } from "../call.ts";
+import { changeRecords } from "../cluster/records.ts";
+import type { ServiceContext } from "../context.ts";
+import { groupZero } from "../group.ts";
+import { caRecord } from "../join/join_records.ts";
+import { operation } from "../operation.ts";
+import { ownCaller } from "./access.ts";
+import { auditChange } from "./audit.ts";
+import { signClient, trustedText, withChain } from "./certificate_issue.ts";
+import { newestSerialOf } from "./certificate_json.ts";
+import { unlessRotationBegins } from "./certificate_list.ts";
+import { machineName } from "./certificate_machines.ts";
+import { type StoredCertificate, updateChange } from "./certificate_records.ts";
+import { type RenewalRequest, renewalStep, renewalTimeOf } from "./certificate_renewal.ts";
+import { ownCasOf } from "./own_cas.ts";
+
+interface Successor {
+  readonly certificate: string;
+  readonly dueAt: number;
+}
+
+/** Only the certificate of the connection is renewed, whichever user a password or token names. */
+export const updateContext = operation<Json<"contextRequest">, Json<"clientContext">>({
+  action: "update the context",
+  need: "user",
+  async run(call, { machine }) {
+    const { context, caller } = call;
+    const { certificate, lacksCertificate = false } = caller.credentials;
+    const arrivedAt = context.platform.wallTime();
+    await catchUp(call);
+    const successor =
+      certificate === undefined || machine === undefined
+        ? null
+        : await renew(call, { certificate, machine: machineName(machine), arrivedAt });
+    const cas = ownCasOf(context);
+    const scheme = certificate !== undefined || lacksCertificate ? "https://" : "";
+    const dueAt = successor?.dueAt ?? (certificate && renewalTimeOf(context, certificate)) ?? null;
+    return {
+      digest: contextDigest(context, certificate),
+      endpoints: context.node.servers.map(({ service }) => scheme + service),
+      ca: cas.length === 0 ? null : trustedText(cas),
+      certificate: successor?.certificate ?? null,
+      renew_in_ms: dueAt === null ? null : Math.max(0, Math.ceil(dueAt - context.platform.wallTime())),
+    };
+  },
+});
+
+/**
+ * Changes when {@link updateContext} has news for a client with `certificate`, or needs to hear from it. Nodes that have
+ * applied the same entries agree on it. It verifies a signature only once for each certificate and CA.
+ */
+export function contextDigest(context: ServiceContext, certificate: ClientCertificate | null | undefined): string {
+  const { node, platform } = context;
+  const dueAt = certificate ? renewalTimeOf(context, certificate) : null;
+  const parts = [
+    node.clusterId,
+    node.view(groupZero).level,
+    ...ownCasOf(context).map(({ keyId }) => keyId),
+    ...node.servers.map(({ service }) => service).sort(),
+    certificate?.serialNumber,
+    dueAt === null ? null : dueAt <= platform.wallTime(),
+  ];
+  return (crc32(Buffer.from(parts.join())) >>> 0).toString(16).padStart(8, "0");
+}
+
+/**
+ * A successor is signed only from a committed record, which this node has read after the commit together with the newest
+ * revocations, users and CAs. A write that was decided from older records therefore yields nothing by itself.
+ */
+async function renew(call: Call, request: RenewalRequest): Promise<Successor | null> {
+  const { context } = call;
+  const audit = (change: string, record: StoredCertificate): void => {
+    const fields = { change, serial: newestSerialOf(record), name: record.name ?? null, machine: request.machine };
+    auditChange(context.access.audit, call.caller, { event: "certificate", ...fields });
+  };
+  for (;;) {
+    const { records } = context.node;
+    const step = renewalStep(context, request);
+    if (step.kind === "none") return null;
+    if (step.kind === "sign") {
+      const { name, serial: firstSerial, renewedAt: signedAt, lifetimeMs } = step.record;
+      const publicKey = context.platform.cryptography.publicKeyIn(request.certificate);
+      const leaf = await signClient(context, { name, publicKey, signedAt, lifetimeMs, firstSerial });
+      if (context.node.records.get(caRecord) !== records.get(caRecord)) continue;
+      audit("renew", step.record);
+      return { certificate: withChain(context, leaf), dueAt: signedAt + lifetimeMs / 2 };
+    }
+    const changes = [...unlessRotationBegins(records), ...step.records.map((one) => updateChange(records, one))];
+    // The caller need not have the role root.
+    const isStored = await changeRecords({ ...call, caller: ownCaller }, changes);
+    if (isStored && step.change !== "use") for (const record of step.records) audit(step.change, record);
+    await catchUp(call);
+  }
+}
