@@ -9,6 +9,7 @@ import { withEmbeddedHosts } from "./embedded_host.ts";
 import { type LocalHost, pki } from "./host.ts";
 import { extendedTest } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { signAuthority } from "../../src/net/tls/issue.ts";
 
 function filesOf(host: LocalHost, name: "root" | "node", directory = pki): { ca: string; cert: string; key: string } {
@@ -73,7 +74,7 @@ test(
 
     await b.restart(); // with the token of the old CA
     await b.rotate(3_600_000);
-    await a.fails("proa cluster remove 2", 0, "until you run: proa cert rotate\n");
+    await a.fails("proa cluster remove 2", 0, "until you run: proa cert rotate --endpoints");
     await b.kill();
     const exposed = await a.run("proa cert rotate");
     expect(exposed.stderr).toMatch(/access tokens have ended.*node 2 left during the rotation/s);
@@ -82,6 +83,37 @@ test(
     await a.ok("proa cert rotate");
     await c.embed(`${joining} ${(await a.admin.createJoinToken()).token} --learner`, "context saved");
     expect((await c.connect().get("counter")).text).toBe(String(written));
+  }),
+);
+
+test(
+  "a plain rotation waits for a connection file, and only a command that names the new CA starts another one",
+  withEmbeddedHosts(async (a, ci) => {
+    await a.init();
+    await a.ok("proa put k v && proa user add shop --role root --no-password");
+    const get = `PROA_CONNECTION=${quoteWord(await a.ok("proa context export --for shop"))} proa get k`;
+    const { fingerprint: old } = await a.admin.ca();
+    const started = await a.run("proa cert rotate");
+    expect(started.status + started.stdout).toMatch(/^0ok .* once its listed clients have renewed\n/);
+    const { fingerprint } = await a.admin.ca();
+    const revoke = / of shop: .*(proa cert revoke \w+)/.exec(started.stderr)?.[1] ?? "false";
+    expect(await a.ok("proa doctor")).toContain("its rotation waits for the certificate");
+    expect((await a.run("proa cert rotate")).stdout).toBe(started.stdout);
+    await a.fails(`proa cert rotate --replace ${fingerprint}`, 6, "its own rotation has not ended");
+    expect(await ci.ok(get)).toBe("v");
+
+    await a.ok(revoke);
+    await until("the old CA has ended", async () => (await a.admin.ca().catch(() => null))?.previous === null);
+    expect(await a.ok(`proa cert rotate --replace ${old} --overlap 0`)).toContain("the old CA has ended");
+    await a.fails("proa cert rotate --replace 00000000", 5, "the cluster does not trust it");
+    const typed = "printf 'proa cert rotate; exit\\nn\\n' | script -qc 'exec sh -i' /dev/null";
+    expect(await a.ok(typed)).toContain("This starts another rotation: the last rotation ended on");
+    const repeated = await a.run("proa cert rotate --overlap 0 --yes");
+    expect([repeated.status, (await a.admin.ca()).fingerprint]).toEqual([6, fingerprint]);
+
+    const missed = `PROA_CONNECTION=${quoteWord(await a.ok("proa context export --for shop"))} proa get k`;
+    expect(await a.ok(/proa cert rotate .*/.exec(repeated.stderr)?.[0] ?? "false")).toContain("the old CA has ended");
+    expect((await ci.run(missed)).status).toBe(8);
   }),
 );
 

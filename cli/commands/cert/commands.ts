@@ -11,7 +11,7 @@ import {
   yesFlag,
 } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
-import { text, integer, duration } from "../../parser/values.ts";
+import { text, integer, durationBetween } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
 
 /** The maximum validity of a certificate. No CA in a system trust store is valid for longer. */
@@ -132,6 +132,9 @@ const revoke = command({
   ],
 });
 
+/** The limit is that of the API. */
+const overlap: Parse<number> = (value) => (value === "0" ? 0 : durationBetween(0, 3650 * 86_400_000)(value));
+
 /** Accepts a fingerprint as proa or OpenSSL prints it. */
 const fingerprintStart: Parse<string> = (value) => {
   const digits = value.toLowerCase().replace(/:|…$/g, "");
@@ -150,7 +153,7 @@ const rotate = command({
   options: {
     overlap: option(
       "duration",
-      duration,
+      overlap,
       "end the old CA after this time instead, and lock out the clients that have not renewed; 0 ends it now",
     ),
     replace: option(
