@@ -3,6 +3,7 @@ import { type Mutant, wholeMutant } from "./mutant.ts";
 
 const adoption = "src/service/join/ca_adoption.ts";
 const rotation = "src/service/join/ca_rotation.ts";
+const holders = "src/service/join/ca_holders.ts";
 const trust = "src/service/access/ca_trust.ts";
 const policy = "src/server/managed/certificate_policy.ts";
 const directory = "src/server/managed/pki_directory.ts";
@@ -11,7 +12,38 @@ const maintenance = "src/server/managed/pki_maintenance.ts";
 const acceptsOldPeers = { file: maintenance, find: "pki.supersede(authority.previous.cert);", replace: "void 0;" };
 const confirmsEarly = { file: adoption, find: "value: isSuperseded ? value : null", replace: "value" };
 
+/** A bug in the wait for clients, which the test with `title` finds. */
+function holderMutant(name: string, title: string, edit: Mutant["edits"][number]): Mutant {
+  const scenario = { file: "test/service/rotation_holders_test.ts", title };
+  return { name: `certificates: ${name}`, edits: [edit], scenario };
+}
+
 export const certificateMutants: readonly Mutant[] = [
+  holderMutant("the end of a CA overtakes a new holder", "loses against a holder in flight", {
+    file: rotation,
+    find: "isPastDeadline ? [] :",
+    replace: "true ? [] :",
+  }),
+  holderMutant("the end of a CA leaves programs no time to reconnect", "a few seconds after the last machine", {
+    file: rotation,
+    find: "? releaseDelayMs : 0",
+    replace: "? 0 : 0",
+  }),
+  holderMutant("the first machine that renews releases a shared key", "a few seconds after the last machine", {
+    file: holders,
+    find: "(machine) => machine.ca === ca",
+    replace: "() => certificate.ca === ca",
+  }),
+  holderMutant("a rotation does not wait for a connection file", "that no machine has presented", {
+    file: holders,
+    find: "machines?.length === 0",
+    replace: "!machines?.length",
+  }),
+  holderMutant("a plain rotation drops the deadline of an overlap", "an overlap is a deadline", {
+    file: rotation,
+    find: "isForced, awaitsClients: true }",
+    replace: "isForced, endsAt: null, awaitsClients: true }",
+  }),
   wholeMutant(
     "edge: certificates: an old disk is a peer of a node that missed the end",
     acceptsOldPeers,
