@@ -113,7 +113,7 @@ const remove = command({
   summary: "Remove a node permanently",
   description:
     "Removes a voter or a learner. A leader transfers leadership first. The id cannot be reused. Fails if the " +
-    "remaining reachable voters would not form a quorum.",
+    "remaining reachable voters would not form a quorum. The certificate of root on the node's host is revoked.",
   args: { id: required(member, "the node: its id, name or host") },
   options: { dryRun, yes: yesFlag },
   examples: [

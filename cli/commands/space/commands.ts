@@ -76,8 +76,8 @@ const rm = command({
   summary: "Remove a space and all of its data",
   description:
     "Reports what would be lost and asks for confirmation. Without a terminal, or with --json, --yes is required; " +
-    "otherwise the command changes nothing and exits with 2. Roles keep their permissions on the space, which " +
-    "apply to any later space of the same name. The command fails if the space has no quorum, because " +
+    "otherwise the command changes nothing and exits with 2. Roles lose their permissions in the space. " +
+    "The command fails if the space has no quorum, because " +
     "voters that are cut off would keep accepting writes. With --force, those writes are lost, and the name stays " +
     "reserved until each of these voters has confirmed the removal or has left the cluster.",
   args: { name },

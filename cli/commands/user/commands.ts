@@ -28,7 +28,9 @@ const passwd = command({
   path: ["user", "passwd"],
   managesAccess: true,
   summary: "Change a password and invalidate the user's tokens",
-  description: "Reads the new password as proa user add does. Users may change their own password.",
+  description:
+    "Reads the new password as proa user add does. Users may change the password with which they have signed in. " +
+    "Any other change needs the role root.",
   args: { name },
   options: { noPassword: flag("remove the password; the user authenticates with a client certificate") },
   examples: [{ command: "proa user passwd ada --user ada", description: "asks for the old and the new password" }],
@@ -74,8 +76,8 @@ const rm = command({
   managesAccess: true,
   summary: "Delete a user",
   description:
-    "The last user with the role root cannot be deleted while authentication is enabled. The user's certificates work " +
-    "again if a user of that name is added later; proa cert revoke prevents that.",
+    "The last user with the role root cannot be deleted while authentication is enabled. The user's certificates end " +
+    "for good, so a later user of that name needs new ones. Below feature level 10, only the listed certificates end.",
   args: { name },
   options: { yes: yesFlag },
   examples: [{ command: "proa user rm ada", description: "also invalidates the user's tokens and connections" }],
