@@ -99,7 +99,7 @@ export class SimCryptography implements Cryptography {
     return {
       commonName,
       organizations,
-      alternativeNames: [],
+      alternativeNames: this.detailsOf(leaf).alternativeNames,
       issuer,
       serialNumber: serial,
       keyId: this.keyIdOf(leaf),
