@@ -68,7 +68,8 @@ export function withConnection(
 ): SuggestedCommand {
   const declared = clientCommandOf(command);
   if (declared === undefined) return command;
-  const needsSpace = declared.inSpace === true && !coversAllSpaces(command);
+  // With the flag, an export would move the context that it replaces to that space.
+  const needsSpace = declared.inSpace === true && !coversAllSpaces(command) && !isCommand(command, "context export");
   const applies = ([name]: Flag): boolean => name !== "--space" || needsSpace;
   const connected = withFlags(command, connection.filter(applies));
   // A data directory identifies its own cluster, and such a command must work while no node responds.

@@ -24,6 +24,12 @@ export interface CaHolder {
 /** A fleet can have thousands of holders. `proa cert ls` lists all of them. */
 export const namedHoldersMax = 10;
 
+/**
+ * Stands for the machines beyond the limits of a record, once for each CA. No machine can have this name, so the entry stays
+ * until the last of their certificates has expired.
+ */
+export const otherMachines = "(other machines)";
+
 export function rotationCommand({ replace, overlapMs, force = false }: RotationFlags = {}): SuggestedCommand {
   const flags = [
     ...(replace === undefined ? [] : ["--replace", shortFingerprint(replace)]),
@@ -55,7 +61,10 @@ export function holderRemedy({ serial, name, machine, renewable, shared }: CaHol
   if (!renewable) return ["give its clients a new file from ", ...replace];
   if (machine === null)
     return ["use its context once, or give a client without a context a new file from ", ...replace];
+  const end = rotationCommand({ overlapMs: 0 });
+  if (machine === otherMachines)
+    return ["too many machines share it to track them; once all have connected, run ", end];
   const renew = "run any command with its context on that machine; if the machine is gone, run ";
   // A revocation would also lock out the other machines with this key.
-  return shared ? [renew, rotationCommand({ overlapMs: 0 }), " once no other client is left"] : [renew, revoke];
+  return shared ? [renew, end, " once no other client is left"] : [renew, revoke];
 }

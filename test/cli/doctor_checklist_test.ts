@@ -87,5 +87,6 @@ test("the doctor advises on each client that holds up a rotation, and counts tho
     expect.not.stringContaining("revoke"), // it would lock out the other machines
     expect.stringMatching(/0A of shop → .*proa context export FILE --for shop.*proa cert revoke 0A$/),
   ]);
+  expect(findingsOf({ ...holder, machine: "(other machines)" })[0]).toMatch(/too many machines.*--overlap 0$/);
   expect(findingsOf(...Array(12).fill(holder)).slice(10)).toEqual([expect.stringMatching(/2 more.*proa cert ls$/)]);
 });

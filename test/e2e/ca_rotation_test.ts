@@ -96,6 +96,7 @@ test(
     const started = await a.run("proa cert rotate");
     expect(started.status + started.stdout).toMatch(/^0ok .* once its listed clients have renewed\n/);
     const { fingerprint } = await a.admin.ca();
+    expect(started.stderr).not.toContain("--space");
     const revoke = / of shop: .*(proa cert revoke \w+)/.exec(started.stderr)?.[1] ?? "false";
     expect(await a.ok("proa doctor")).toContain("its rotation waits for the certificate");
     expect((await a.run("proa cert rotate")).stdout).toBe(started.stdout);

@@ -3,6 +3,7 @@
  * of them to renew must not end the old CA for the others. Any user causes these entries, so their size is bounded.
  */
 import { crc32 } from "../../lib/checksum.ts";
+import { otherMachines } from "../../lib/rotation_advice.ts";
 import type { Records } from "../join/join_records.ts";
 import { issuedIn, type Machine, type StoredCertificate } from "./certificate_records.ts";
 
@@ -11,12 +12,6 @@ export const machinesMax = 100;
 /** For all records together. */
 export const machinesBytesMax = 128 * 1024;
 const nameLengthMax = 64;
-
-/**
- * Stands for the machines beyond the limits, once for each CA. No machine can have this name, so the entry stays until the
- * last of their certificates has expired.
- */
-export const otherMachines = "(other machines)";
 
 /** A name that is short, and safe in a terminal. Different texts keep different names. */
 export function machineName(text: string): string {

@@ -208,8 +208,7 @@ function finishChange(change: Json<"memberChange">, { needsCaRotation }: { reado
     const host = hostsOf([change.add]).get(id) ?? "its host";
     nextStep.value = { text: `The node was added as a learner. Start it on ${host}, then promote it:`, command };
   } else if (needsCaRotation) {
-    const text =
-      "The removed host still has the key of the cluster's CA. Erase its disk, or replace the CA, and renew the contexts of all clients during the overlap:";
+    const text = "The removed host still has the key of the cluster's CA. Erase its disk, or replace the CA:";
     nextStep.value = { text, command: rotationCommand() };
   }
 }
