@@ -1,7 +1,7 @@
 /** What every command receives in addition to its own input: the resolved global options and the environment. */
 import { Output, stdoutIsTerminal, wantsColor, type OutputMode } from "./output/output.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
-import type { SavedContext } from "../src/client/contexts.ts";
+import type { KeptContext, SavedContext } from "../src/client/contexts.ts";
 import type { Authentication } from "../src/client/credentials.ts";
 import { plainHttp } from "../src/client/security.ts";
 import type { TlsPaths } from "../src/net/tls/credentials.ts";
@@ -41,6 +41,8 @@ export interface Globals {
   readonly token?: string | undefined;
   /** The name of the saved context that completed these options. */
   readonly context?: string | undefined;
+  /** Set if the command may keep that context up to date. */
+  readonly kept?: KeptContext | undefined;
   /** The settings in PROA_CONNECTION, if they completed these options in place of a saved context. */
   readonly connection?: SavedContext | undefined;
   /** Whether `--context` has selected that context. */

@@ -12,6 +12,7 @@ import { rejectReturnsInVariables } from "./parser/carriage_returns.ts";
 import { err, out, stdoutReader, warn, warnings } from "./output/output.ts";
 import { preferRealNode } from "./client/endpoints.ts";
 import type { Selection } from "./client/required_cluster.ts";
+import { finishKeeping, keepContext } from "./client/context_keeping.ts";
 import { securityOf } from "./client/security.ts";
 import { exitOnStopSignals, handleByDefault } from "./process/stop_signals.ts";
 import { onLostAccess } from "../src/lib/acl.ts";
@@ -108,7 +109,9 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       if (isInContext) await preferRealNode(context);
       try {
         const credentials = await authenticate(context, { ...traits, isNode: command.runsNode === true });
-        const authentication = { ...credentials, clusterId: globals.clusterId };
+        const signedIn = { ...credentials, clusterId: globals.clusterId };
+        const authentication =
+          traits.connects && command.runsNode !== true ? await keepContext(signedIn, context) : signedIn;
         const flags = { credentialFlags: globals, explicitSpace: invocation.globals.space };
         context = { ...context, ...flags, authentication, resolveGlobals: resolve, earlierContexts };
         if (command.programIn !== undefined) {
@@ -116,9 +119,11 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
           context = { ...context, env: { ...env, ...jobVariables(globals, context, processContext.env) } };
         }
         if (command.timeLimit === "own") stopTimer?.();
-        return await runCommand(command, input, context);
+        await runCommand(command, input, context);
+        return await finishKeeping(context, stopTimer);
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
+        await finishKeeping(context, stopTimer);
         const { quiet, mode } = context.output;
         if (quiet && mode === "table" && isNegativeAnswer(error, command)) process.exit(error.exit);
         const { explain } = await import("./client/error_hints.ts");

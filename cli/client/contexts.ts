@@ -8,12 +8,13 @@ import type { ConnectionSettings } from "../../src/client/contexts.ts";
 export function globalsInContext(globals: Globals, env: Environment, name: string | undefined): Globals {
   const settings = withContext(connectionSettings(globals, env), { env, name });
   const { endpoints = [], ca = null, cert = null, key = null, inline, user, password, token, space } = settings;
-  const { context, connection } = settings;
+  const { context, connection, kept } = settings;
   if (context === undefined && connection === undefined) return globals;
   return {
     ...globals,
     context,
     connection,
+    kept,
     isContextTyped: name !== undefined,
     endpoints: serviceList(endpoints.join(",")),
     tls: (inline ?? ca ?? cert ?? key) === null ? undefined : { ca, cert, key, inline },

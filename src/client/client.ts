@@ -69,7 +69,7 @@ import {
   revisionOf,
   wrongType,
 } from "./arguments.ts";
-import { type OptionCheck, optionCheckOf } from "./options.ts";
+import { addKeeper, type OptionCheck, optionCheckOf } from "./options.ts";
 import { runAnnotated } from "./annotations.ts";
 import { underRequestId } from "./repeats.ts";
 import {
@@ -94,6 +94,8 @@ import { pageSize } from "../lib/simulation.ts";
 import { TimeBudget } from "../lib/time_budget.ts";
 import { throwIfAborted } from "../lib/sleep.ts";
 import { pagesOf } from "../lib/pages.ts";
+import { onAbort } from "../lib/signals.ts";
+import type { ContextKeeper } from "./context/keeper.ts";
 import { hideFields } from "../lib/hidden_fields.ts";
 
 /** The number of keys in the pages of a long read. A page is decoded in one step, which takes a few milliseconds. */
@@ -126,6 +128,8 @@ export class Client {
   private readonly pipeline: CallPipeline;
   private readonly updater: Updater;
   private readonly root: View<string>;
+  /** Null once a call has ended. A script may exit right after its first call, which must not cut a renewal short. */
+  private firstCallKeeper: ContextKeeper | null;
   private readonly httpOptions: Omit<HttpClientOptions, "deadline"> & { readonly platform: Platform };
 
   /** Use `connect`, which supplies the platform. Throws a `NotAppliedError` for a malformed endpoint. */
@@ -140,12 +144,7 @@ export class Client {
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
     this.space = options.space ?? "default";
-    const { credentials } = options;
-    const { authorization, security, clusterId } = authentication ?? {
-      authorization: credentials === undefined ? null : authorizationOf(credentials),
-      security: securityFor(endpoints, options.tls),
-      clusterId: undefined,
-    };
+    const { authorization, security, clusterId, keeper } = authentication ?? authenticationOf(options, endpoints);
     const clusters = choice ?? new ClusterChoice(addresses);
     const target = {
       platform,
@@ -153,6 +152,7 @@ export class Client {
       security,
       authorization,
       clusterId,
+      keeper,
       clusters,
       space: checkedSpace(options.space),
       closing: this.closing.signal,
@@ -178,6 +178,9 @@ export class Client {
     });
     this.updater = new Updater(this, platform, this.timeoutMs, this.closing.signal, this.router);
     this.root = new View({ store: this, updater: this.updater, clock, closing: this.closing.signal }, "", textCodec);
+    this.firstCallKeeper = keeper ?? null;
+    const unsubscribe = keeper?.subscribe(() => undefined);
+    if (unsubscribe !== undefined) onAbort(this.closing.signal, unsubscribe);
     hideFields(this, ["lease", "admin"]);
   }
 
@@ -502,7 +505,15 @@ export class Client {
   /** Runs an operation that has no method of its own. Rejects as all calls do. @internal */
   run<T>(operation: Operation<T>, options: CallOptions = {}): Promise<T> {
     const { timeoutMs = this.timeoutMs, signal = null } = options;
-    return this.pipeline.run(operation, { timeoutMs: checkedTimeout(timeoutMs), signal, pin: HistoryPin.of(options) });
+    const limits = { timeoutMs: checkedTimeout(timeoutMs), signal, pin: HistoryPin.of(options) };
+    const result = this.pipeline.run(operation, limits);
+    const keeper = this.firstCallKeeper;
+    if (keeper === null) return result;
+    const deadline = this.clock.now() + timeoutMs;
+    return result.finally(async () => {
+      if (signal?.aborted !== true && !this.closing.signal.aborted) await keeper.hold(deadline - this.clock.now());
+      this.firstCallKeeper = null;
+    });
   }
 
   /** Replaces `at` by its revision, and the timeout by the time that is left. */
@@ -544,6 +555,16 @@ export class Client {
     const deadline = this.clock.now() + checkedTimeout(timeoutMs);
     return new HttpClient({ ...this.httpOptions, space, endpoints, deadline, ...(signal && { closing: signal }) });
   }
+}
+
+function authenticationOf(
+  options: ConnectOptions & { readonly [addKeeper]?: (given: Authentication) => Authentication },
+  endpoints: readonly string[],
+): Authentication {
+  const { credentials, tls } = options;
+  const authorization = credentials === undefined ? null : authorizationOf(credentials);
+  const given = { authorization, security: securityFor(endpoints, tls), clusterId: undefined };
+  return options[addKeeper]?.(given) ?? given;
 }
 
 /** Throws a `NotAppliedError` if a TLS file is unreadable, or if the endpoints mix plain HTTP and TLS. */

@@ -1,6 +1,6 @@
 /** Contexts: named connection settings in the user's configuration directory, shared by the CLI and the library. */
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { homeDirectory, xdgDirectory } from "../lib/home_directory.ts";
 import { isRecord, readJson } from "../lib/json.ts";
@@ -39,9 +39,18 @@ export interface ContextRequest {
   readonly name: string | undefined;
 }
 
+/** A saved context that a client keeps up to date. */
+export interface KeptContext {
+  readonly name: string;
+  /** Whether flags or variables have chosen among its endpoints. */
+  readonly hasOwnEndpoints: boolean;
+}
+
 export interface CompletedSettings extends ConnectionSettings {
   /** The name of the saved context that was used. */
   readonly context?: string;
+  /** Set if the connection uses the files of that context, and at least one of its endpoints. */
+  readonly kept?: KeptContext | undefined;
   /** The settings in PROA_CONNECTION without its certificates, if that variable was used. */
   readonly connection?: SavedContext;
   /** The certificates in PROA_CONNECTION that no path overrides. */
@@ -60,7 +69,16 @@ export function withContext(given: ConnectionSettings, { env, name }: ContextReq
   if (context === null) return given;
   const saved = contextNamed(all, context);
   if (requested === null && !isSameCluster(given, saved)) return given;
-  return { context, ...overriding(given, saved) };
+  const settings = overriding(given, saved);
+  const hasSavedFiles = (["ca", "cert", "key"] as const).every((field) => settings[field] === saved[field]);
+  const { endpoints = saved.endpoints } = given;
+  const listed = endpoints.filter((each) => listsEndpoint(saved.endpoints, each));
+  const hasOwnEndpoints = listed.length < Math.max(endpoints.length, saved.endpoints.length);
+  return {
+    context,
+    ...settings,
+    kept: hasSavedFiles && listed.length > 0 ? { name: context, hasOwnEndpoints } : undefined,
+  };
 }
 
 /**
@@ -155,6 +173,15 @@ export function contextsFile(env: Variables): string | null {
   const configured = xdgDirectory(env, "XDG_CONFIG_HOME");
   if (configured !== null) return join(configured, "proa", "contexts.json");
   return home ? join(home, ".config", "proa", "contexts.json") : null;
+}
+
+/**
+ * The directory of a context, beside the contexts file `file`. The name is encoded, so that it is one path segment and stays
+ * distinct on file systems that ignore case.
+ */
+export function contextDirectory(file: string, name: string): string {
+  const segment = name.replace(/^\.|^$|[^a-z0-9_.@-]/gu, (character) => `%${Buffer.from(character).toString("hex")}`);
+  return join(dirname(file), "contexts", segment);
 }
 
 /** Reads all contexts. Throws USAGE for a malformed file: ignoring it would send commands to another cluster. */

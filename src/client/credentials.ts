@@ -1,6 +1,7 @@
 /** The credentials of a connection. Each client is given its own; the process has none. */
 import { isRecord } from "../lib/json.ts";
 import { wrongType } from "./arguments.ts";
+import type { ContextKeeper } from "./context/keeper.ts";
 import { invalidCall } from "./outcomes.ts";
 import type { Security } from "./security.ts";
 
@@ -14,6 +15,8 @@ export interface Authentication {
   readonly authorization: string | null;
   /** The only cluster whose responses are used, as in `--cluster-id`. Undefined accepts any cluster. */
   readonly clusterId: string | undefined;
+  /** Set if the connection is that of a saved context, and this process can write it. */
+  readonly keeper?: ContextKeeper | undefined;
 }
 
 /**

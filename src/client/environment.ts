@@ -2,11 +2,13 @@
 import { ambiguityOf, durationMs } from "../lib/duration.ts";
 import type { ConnectOptions } from "./calls.ts";
 import { givenCredentials, variableIn, withContext, type Variables } from "./contexts.ts";
+import { withKeeper } from "./context/files.ts";
+import type { Authentication } from "./credentials.ts";
 import { splitEndpoints } from "../api/endpoints.ts";
 import { invalidCall } from "./outcomes.ts";
 import { withParentTarget } from "./parent_command.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
-import { contextName } from "./options.ts";
+import { addKeeper, contextName } from "./options.ts";
 import { rejectContradictedContext, rejectEmptyVariables } from "./variable_conflicts.ts";
 
 /**
@@ -42,7 +44,7 @@ export function optionsFromEnvironment(
     ...(options.credentials ?? givenCredentials(variable("USER"), env)),
   };
   const settings = withContext(given, { env, name: target.context });
-  const { endpoints, ca, cert, key, inline, user, password, token, space } = settings;
+  const { endpoints, ca, cert, key, inline, user, password, token, space, kept } = settings;
   const timeoutMs = options.timeoutMs ?? (timeout === undefined ? undefined : durationMs(timeout));
   if (timeoutMs === null)
     throw invalidCall(
@@ -59,6 +61,7 @@ export function optionsFromEnvironment(
   return {
     ...options,
     ...{ [contextName]: settings.context },
+    ...(kept && { [addKeeper]: (plain: Authentication) => withKeeper(plain, kept, { env }) }),
     ...(endpoints !== undefined && { endpoints }),
     ...(Object.keys(tls).length > 0 && { tls }),
     ...(token !== undefined && { credentials: { token } }),

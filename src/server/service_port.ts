@@ -20,6 +20,7 @@ import { Access } from "../service/access/access.ts";
 import { authBusyError } from "../service/access/access_errors.ts";
 import { auditLeaders } from "../service/access/audit.ts";
 import { isNodeCertificate } from "../service/access/node_certificates.ts";
+import { announcementFor } from "../service/access/context_announcements.ts";
 import { OriginCheck } from "../service/access/origin_check.ts";
 import { checkClient, checkRevocation, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
 import { BackupScheduler } from "../service/backup/scheduler.ts";
@@ -285,7 +286,11 @@ async function serve(
   const matched: RouteLabel = { route: null };
   const { status, headers, body } = await handleRequest(environment, matched, request, upgrade);
   environment.context.requests.addHttp({ route: matched.route, method: request.method, code: status });
-  const allHeaders: Record<string, string> = { ...headers, ...environment.originCheck.headersFor(request.headers) };
+  const allHeaders: Record<string, string> = {
+    ...headers,
+    ...environment.originCheck.headersFor(request.headers),
+    ...(matched.route !== null && status !== 401 && announcementFor(environment.context, request)),
+  };
   const advertisesTls = environment.tls !== null && !request.client.isEncrypted;
   return new ServerResponse(body, {
     status,

@@ -16,7 +16,6 @@ export {
   directoryInUse,
   lockDirectory,
   lockFile,
-  lockFilesIn,
   lockUsedDirectory,
   tryLockDirectory,
   type DirectoryLocation,

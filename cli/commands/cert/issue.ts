@@ -22,19 +22,18 @@ import {
   type Signer,
   type CertificateFiles,
 } from "../../../src/net/tls/ca_files.ts";
-import { type DirectoryLocation, lockFilesIn, whileHolding } from "../../../src/storage/mod.ts";
+import { lockFilesIn } from "../../../src/runtime/file_lock.ts";
+import { whileHolding } from "../../../src/storage/mod.ts";
 import { withLoopback } from "../../../src/net/tls/member_certificate.ts";
 import { withoutCredentials } from "../../../src/lib/secrets.ts";
 
 export async function makeCaFiles(
   { dir, name, days, renew }: RequestOf<"cert ca">,
-  { output, runtime }: Context,
+  { output }: Context,
 ): Promise<void> {
   validateName(name);
   if (renew) rejectNodeFile(join(dir, "ca.crt"));
-  const issued = await whileLocked({ runtime, directory: dir }, () =>
-    writeCa({ directory: dir, name, days, isRenewal: renew }),
-  );
+  const issued = await whileLocked(dir, () => writeCa({ directory: dir, name, days, isRenewal: renew }));
   const next = renew
     ? `distribute ${issued.cert} to all nodes and clients, then reissue their certificates`
     : `proa cert node --dir ${quoteWord(dir)} --servers ${quoteWord("1,HOST:4001;…")}`;
@@ -75,7 +74,7 @@ async function issue(
   subjects: readonly { readonly name: string; readonly hosts: readonly string[] }[],
   kind: IssueOptions["kind"],
   { dir: directory, ca, caKey, days }: Omit<RequestOf<"cert client">, "name">,
-  { output, runtime }: Context,
+  { output }: Context,
 ): Promise<void> {
   const signer = (): Signer => readSigner(directory, { ca: ca ?? null, key: caKey ?? null });
   if (!existsSync(directory)) signer(); // without a CA, no directory is created
@@ -85,7 +84,7 @@ async function issue(
     const hosts = kind === "node" ? withLoopback(given) : [];
     return { name, hosts, kind, file: name, subject: { commonName: name, hosts }, days };
   });
-  const issued = await whileLocked({ runtime, directory }, () => {
+  const issued = await whileLocked(directory, () => {
     for (const { name } of requests) {
       rejectTwin(directory, name);
       rejectOtherKind(join(directory, `${name}.crt`), kind);
@@ -128,9 +127,9 @@ function rejectOtherKind(path: string, kind: IssueOptions["kind"]): void {
 }
 
 /** Concurrent commands could otherwise leave the key of one with the certificate of the other. */
-async function whileLocked<T>(location: DirectoryLocation, work: () => Promise<T>): Promise<T> {
-  createCertificateDirectory(location.directory);
-  return whileHolding(lockFilesIn(location), work);
+async function whileLocked<T>(directory: string, work: () => Promise<T>): Promise<T> {
+  createCertificateDirectory(directory);
+  return whileHolding(lockFilesIn(directory), work);
 }
 
 function jsonOf({ cert, key, until }: CertificateFiles): Readonly<Record<string, string>> {

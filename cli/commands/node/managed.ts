@@ -6,7 +6,7 @@ import { type Contexts, type SavedContext, withContext } from "../../../src/clie
 import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
 import { joinCommand, quoteWord } from "../../../src/lib/shell_quote.ts";
-import { changeContexts, type ContextStore, withSavedContext } from "../../client/context_store.ts";
+import { changeContexts, withSavedContext } from "../../../src/client/context/store.ts";
 import type { NodeValues } from "../../../src/server/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
 import type { Invitation, StartReport } from "../../process/detached.ts";
@@ -26,7 +26,7 @@ export type ManagedFlags = Pick<RequestOf<"node start">, "token" | "tokenFile" |
 export function managedOptions(
   values: NodeValues,
   flags: ManagedFlags,
-  { env, output, runtime }: Context,
+  { env, output }: Context,
   logger: Logger,
 ): ManagedOptions {
   if (flags.newCa && values.init !== true) throw new ProaError("USAGE", "--new-ca requires --init");
@@ -47,7 +47,7 @@ export function managedOptions(
     onRemoved: () => flags.tellParent?.({ isRemoved: true }),
     onAdministrator(access) {
       try {
-        saveAdministratorContext(access, { env, runtime }, logger);
+        saveAdministratorContext(access, env, logger);
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
         logger.log("warn", "no context saved", { reason: error.message, hint: `use --cert ${quoteWord(access.cert)}` });
@@ -91,11 +91,11 @@ function tokenSource({ tokenFile }: NodeValues, flags: ManagedFlags, env: Enviro
 /** Updates the context that uses this node's files, or adds one. Neither the context of another cluster nor the choice of the current context is replaced. */
 function saveAdministratorContext(
   { cluster, isNewCluster, ...connection }: AdministratorAccess,
-  store: ContextStore,
+  env: Environment,
   logger: Logger,
 ): void {
   const saved = { name: cluster, isNew: false };
-  const { current } = changeContexts(store, (before) => {
+  const { current } = changeContexts(env, (before) => {
     const all = isNewCluster ? before : followMovedNode(before, connection);
     const { contexts } = all;
     let name = cluster;

@@ -24,6 +24,7 @@ import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import { pause } from "../../lib/sleep.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
 import { isOtherCluster } from "../history_pin.ts";
+import type { ContextKeeper } from "../context/keeper.ts";
 import { resolveEndpoints } from "../host_names.ts";
 
 const noTimeLeft: EndpointFailure = { cause: "timeout", reason: "no time left to send the request" };
@@ -47,6 +48,8 @@ export interface HttpClientOptions {
   readonly authorization?: string | null | undefined;
   /** The only cluster whose responses are used. Default: any cluster. */
   readonly clusterId?: string | undefined;
+  /** Hears the announcements in the responses. */
+  readonly keeper?: ContextKeeper | undefined;
   /** Keeps requests away from endpoints of another cluster. */
   readonly clusters?: ClusterChoice;
   /** Awaited after `endpoint` has served a request. */
@@ -233,7 +236,13 @@ export class HttpClient {
     return Math.max(0, this.options.deadline - this.platform.clock.now());
   }
 
-  private async send(request: ClientRequest, kind: RequestKind): Promise<HttpResponse> {
+  private send(request: ClientRequest, kind: RequestKind): Promise<HttpResponse> {
+    const { keeper } = this.options;
+    const response = this.sendUntilServed(request, kind);
+    return keeper === undefined ? response : response.finally(() => keeper.hold(this.remainingMs()));
+  }
+
+  private async sendUntilServed(request: ClientRequest, kind: RequestKind): Promise<HttpResponse> {
     const state: RequestState = {
       request,
       kind,

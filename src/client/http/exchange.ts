@@ -18,6 +18,7 @@ import {
   otherCluster,
   wrongClusterError,
 } from "../cluster_choice.ts";
+import { type AnnouncementListener, announcementHeaders, contextHeader } from "../context/announcement.ts";
 import { hasCode } from "../../lib/system_errors.ts";
 
 export interface HttpRequest {
@@ -62,6 +63,8 @@ export interface Sender {
   readonly authorization?: string | null | undefined;
   /** A response of another cluster fails the exchange, as a refused certificate does. Default: any cluster. */
   readonly clusterId?: string | undefined;
+  /** Hears if the context of the connection is outdated. */
+  readonly keeper?: AnnouncementListener | undefined;
   readonly platform?: Platform;
   /** Ends the exchange as a timeout does. */
   readonly closing?: AbortSignal;
@@ -79,7 +82,7 @@ export async function exchange(
   limits: ExchangeLimits,
   sender: Sender = {},
 ): Promise<Exchange> {
-  const { security = plainHttp, authorization = null, platform = systemPlatform, closing } = sender;
+  const { security = plainHttp, authorization = null, platform = systemPlatform, closing, keeper } = sender;
   const { clock } = platform;
   const { endpoint, address } = unpin(target);
   const startedAt = clock.now();
@@ -95,7 +98,7 @@ export async function exchange(
       tls,
       address,
       method: request.method,
-      headers: { ...authorizationHeaders(authorization), ...request.headers },
+      headers: { ...authorizationHeaders(authorization), ...announcementHeaders(keeper), ...request.headers },
       ...(request.body === undefined ? {} : { body: request.body }),
       signal: controller.signal,
     });
@@ -104,6 +107,12 @@ export async function exchange(
     if (unverified !== null) {
       abort(); // the body is not read
       return unverified;
+    }
+    const digest = keeper && response.headers.get(contextHeader);
+    const cluster = digest ? clusterReportIn(response.headers) : null;
+    if (digest && cluster !== null) {
+      const hasLeader = response.headers.get("x-proa-leader") !== "";
+      keeper.hear({ digest, endpoint: target, cluster, hasLeader, elapsedMs: clock.now() - startedAt });
     }
     const consumeBody = response.ok && response.headers.has("X-Proa-Node") ? request.take : undefined;
     if (consumeBody !== undefined && response.body !== null) {

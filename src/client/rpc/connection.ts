@@ -23,6 +23,7 @@ import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import type { Failure } from "../retry.ts";
 import { type Platform, type ClientSocket, systemPlatform } from "../../runtime/platform.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { type AnnouncementListener, announcementHeaders, decodePush, pushId } from "../context/announcement.ts";
 import { unpin } from "../../lib/pinned_endpoint.ts";
 
 /** The `readyState` of a WebSocket that can send. On Node.js, reading `WebSocket.OPEN` would load all of `fetch`. */
@@ -66,6 +67,8 @@ export interface RpcConnectionOptions {
   readonly authorization?: string | null;
   /** Checked over HTTP each time the socket opens, because its responses name no cluster. Default: any cluster. */
   readonly clusterId?: string | undefined;
+  /** Asks the node to push announcements, and hears them. */
+  readonly keeper?: AnnouncementListener | undefined;
   /** Extra headers for each handshake. */
   readonly headers?: () => Readonly<Record<string, string>>;
   /** The space that requests for group 0 address. Null or omitted: `default`. */
@@ -111,6 +114,8 @@ export class RpcConnection {
   private lastHeardAt = -Infinity;
   /** When the first request was sent that has timed out with nothing heard since. */
   private silentSince = Infinity;
+  /** How long the socket took to open. Milliseconds. */
+  private handshakeMs = 0;
   private closed = false;
 
   constructor(options: RpcConnectionOptions) {
@@ -231,7 +236,11 @@ export class RpcConnection {
     const socket = platform.openWebSocket(endpoint, pathInSpace(requestOf("GET /rpc", {}).path, space), {
       tls,
       address,
-      headers: { ...authorizationHeaders(authorization), ...this.options.headers?.() },
+      headers: {
+        ...authorizationHeaders(authorization),
+        ...announcementHeaders(this.options.keeper),
+        ...this.options.headers?.(),
+      },
     });
     socket.binaryType = "arraybuffer";
     this.socket = socket;
@@ -239,8 +248,11 @@ export class RpcConnection {
       if (this.socket === socket)
         this.disconnect({ cause: "timeout", reason: `no connection within ${connectTimeoutMs} ms` });
     });
+    const startedAt = timers.now();
     socket.onopen = () => {
-      if (this.socket === socket) this.onOpen(socket);
+      if (this.socket !== socket) return;
+      this.handshakeMs = timers.now() - startedAt;
+      this.onOpen(socket);
     };
     socket.onmessage = (event) => {
       if (this.socket === socket) this.onMessage(event.data);
@@ -269,8 +281,15 @@ export class RpcConnection {
       this.disconnect({ cause: "not_proa", reason: outcome });
       return;
     }
+    if (outcome.response.requestId === pushId) return this.onPush(outcome.response);
     const call = this.calls.get(outcome.response.requestId);
     if (call !== undefined) this.finish(call, outcome); // otherwise the request has already timed out
+  }
+
+  private onPush({ body, leader }: RpcResponse): void {
+    const { keeper, endpoint } = this.options;
+    const push = decodePush(body);
+    if (push !== null) keeper?.hear({ ...push, endpoint, hasLeader: leader !== null, elapsedMs: this.handshakeMs });
   }
 
   private onTimeout(call: Call): void {
@@ -311,7 +330,7 @@ export class RpcConnection {
 
   private newRequestId(): number {
     do this.lastRequestId = (this.lastRequestId + 1) >>> 0;
-    while (this.calls.has(this.lastRequestId));
+    while (this.lastRequestId === pushId || this.calls.has(this.lastRequestId));
     return this.lastRequestId;
   }
 }

@@ -19,6 +19,7 @@ import { type History, historyOf } from "../history_pin.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import { unpin } from "../../lib/pinned_endpoint.ts";
 import { pause } from "../../lib/sleep.ts";
+import type { AnnouncementListener } from "../context/announcement.ts";
 import { hasHostNames, resolveEndpoints } from "../host_names.ts";
 import type { HttpClient } from "../http/client.ts";
 
@@ -37,6 +38,7 @@ export interface EndpointRouterOptions {
   /** As in {@link RpcConnectionOptions}. */
   readonly authorization?: string | null | undefined;
   readonly space?: string | null | undefined;
+  readonly keeper?: AnnouncementListener | undefined;
   /** Aborted when the client is closed. */
   readonly closing: AbortSignal;
   readonly onConnectionChange?: ((error: ProaError | null) => void) | undefined;
@@ -352,7 +354,7 @@ export class EndpointRouter {
 
   /** Uses a new connection: a late status must not end the requests in flight on another one. */
   private async probe(endpoint: string): Promise<void> {
-    const { clock, platform, security, authorization, space } = this.options;
+    const { clock, platform, security, authorization, space, keeper } = this.options;
     const { failures, resolved } = this.discovery;
     const connection = new RpcConnection({
       endpoint,
@@ -361,6 +363,7 @@ export class EndpointRouter {
       connectTimeoutMs: nodeTimeoutMsMax,
       security,
       space,
+      keeper,
       ...(authorization !== undefined && { authorization }),
     });
     this.probes.add(connection);

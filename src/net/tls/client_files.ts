@@ -7,14 +7,23 @@ import { completePaths, readMaterial, fingerprintFiles, sourceNames } from "./fi
 import { withSystemTrust } from "./trust.ts";
 
 export class ClientFiles {
-  private readonly paths: TlsPaths;
+  private readonly currentPaths: () => TlsPaths;
   private lastFingerprint = "";
   /** The contents of the files. */
   private fileMaterial: ClientMaterial = {};
   private material: ClientMaterial = {};
 
-  constructor(paths: TlsPaths) {
-    this.paths = completePaths(paths);
+  /** A function returns complete paths, which may change. */
+  constructor(paths: TlsPaths | (() => TlsPaths)) {
+    if (typeof paths === "function") this.currentPaths = paths;
+    else {
+      const complete = completePaths(paths);
+      this.currentPaths = () => complete;
+    }
+  }
+
+  private get paths(): TlsPaths {
+    return this.currentPaths();
   }
 
   get hasOwnCa(): boolean {

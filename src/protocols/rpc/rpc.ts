@@ -14,6 +14,7 @@ import type {
 } from "../../net/http/types.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { type Caller, type Credentials, forwardedCredentials } from "../../service/access/caller.ts";
+import { ContextPushes } from "../../service/access/context_announcements.ts";
 import { holdUntilCaughtUp, isGateOpen } from "../../service/access/startup_gate.ts";
 import { deny } from "../../service/call.ts";
 import { spaceStatus } from "../../service/cluster/status_json.ts";
@@ -80,9 +81,11 @@ export class RpcService implements WebSocketHandler {
   private readonly writer = new ByteWriter(64 * 1024);
   /** The connections whose path names a space. */
   private readonly inSpaces = new Set<RpcSession>();
+  private readonly pushes: ContextPushes;
 
   constructor(private readonly options: RpcServiceOptions) {
     this.messageBytesMax = Math.max(options.context.limits.messageBytesMax, forwardedBytesMax);
+    this.pushes = new ContextPushes(options.context);
     const { node, clock } = options.context;
     let { spaces } = node;
     node.onChange(() => {
@@ -100,7 +103,11 @@ export class RpcService implements WebSocketHandler {
     const work = isPeer?.(handshake) === true ? null : new ClientWork(caller, client);
     const session = new RpcSession(socket, { context, logger, caller, space, client, work }, this.writer);
     if (space !== null) this.inSpaces.add(session);
-    session.onClosed = () => void this.inSpaces.delete(session);
+    const unsubscribe = this.pushes.subscribe(handshake, (frame) => session.push(frame));
+    session.onClosed = () => {
+      this.inSpaces.delete(session);
+      unsubscribe();
+    };
     return session;
   }
 }
@@ -137,6 +144,11 @@ class RpcSession implements WebSocketReceiver {
     this.postponed = new PostponedReads(socket, options.context.limits.unreadBytesMax / 4, (request) => {
       if (!this.closed) this.take(request);
     });
+  }
+
+  /** Sends a frame that responds to no request. */
+  push({ requestId, body }: Pick<RpcRequest, "requestId" | "body">): void {
+    this.respond({ requestId, group: groupZero }, { kind: "done", body, appliedIndex: 0 });
   }
 
   drained(): void {

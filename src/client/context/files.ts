@@ -1,0 +1,114 @@
+/** Gives a saved context its keeper. Every command loads this file, so the code that writes is loaded on first use. */
+import { accessSync, constants, existsSync, readFileSync, statSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { isPermitted, mayReadUserIds } from "../../lib/deno_permissions.ts";
+import { unlessFailed } from "../../lib/errors.ts";
+import { parseJson } from "../../lib/json.ts";
+import { canonicalPath } from "../../lib/same_file.ts";
+import { orNull, succeeds } from "../../lib/system_errors.ts";
+import { ClientFiles } from "../../net/tls/client_files.ts";
+import type { ClientMaterial, TlsPaths } from "../../net/tls/credentials.ts";
+import { completePaths, fingerprintFiles, readMaterial } from "../../net/tls/files.ts";
+import { systemPlatform } from "../../runtime/platform.ts";
+import { contextDirectory, contextsFile, type KeptContext, readContexts, type Variables } from "../contexts.ts";
+import type { Authentication } from "../credentials.ts";
+import { ContextKeeper, type KeeperOptions } from "./keeper.ts";
+import { shortHash, stateFileName, stateIn } from "./state.ts";
+import type { CertificateFacts, ContextChange, ContextStorage, StoredContext } from "./storage.ts";
+
+/**
+ * `given` with a keeper, and with certificate files that follow the context. Unchanged if this process cannot write the
+ * context, or if a node maintains it.
+ */
+export function withKeeper(
+  given: Authentication,
+  { name, hasOwnEndpoints }: KeptContext,
+  { env, ...options }: { readonly env: Variables } & Pick<KeeperOptions, "trace">,
+): Authentication {
+  const file = contextsFile(env);
+  if (file === null || !canWrite(file, contextDirectory(file, name))) return given;
+  const storage = new ContextFiles(env, file, name);
+  const paths = storage.read()?.paths;
+  if (paths === undefined || isOfNode(paths)) return given;
+  const hasFiles = (paths.ca ?? paths.cert) !== null;
+  const security = hasFiles ? new ClientFiles(() => keeper.context?.paths ?? paths) : given.security;
+  const { authorization } = given;
+  const keeper: ContextKeeper = new ContextKeeper({
+    ...options,
+    storage,
+    platform: systemPlatform,
+    security,
+    authorization,
+    hasOwnEndpoints,
+  });
+  return { ...given, security, keeper };
+}
+
+/** On Deno without --allow-sys, only the first write shows that a directory is read-only. It precedes the first request. */
+function canWrite(file: string, directory: string): boolean {
+  const isAllowed = (path: string): boolean =>
+    isPermitted({ name: "read", path }) && isPermitted({ name: "write", path });
+  if (!isAllowed(dirname(file))) return false;
+  const target = canonicalPath(file);
+  if (!isAllowed(dirname(target))) return false;
+  const paths = [target, dirname(target), existsSync(directory) ? directory : dirname(file)];
+  return !mayReadUserIds() || paths.every((path) => succeeds(() => accessSync(path, constants.W_OK)));
+}
+
+/** A node renews the certificate of root in its directory `pki`, and updates the context that uses it. */
+function isOfNode({ cert }: TlsPaths): boolean {
+  const member = cert !== null && basename(cert) === "root.crt" ? join(dirname(cert), "member.json") : null;
+  return member !== null && isPermitted({ name: "read", path: member }) && existsSync(member);
+}
+
+class ContextFiles implements ContextStorage {
+  readonly copyId: string;
+  private readonly stateFile: string;
+  private cached: { readonly fingerprint: string; readonly material: ClientMaterial } | null = null;
+
+  constructor(
+    private readonly env: Variables,
+    file: string,
+    private readonly name: string,
+  ) {
+    const directory = contextDirectory(file, name);
+    this.stateFile = join(directory, stateFileName);
+    // The inode number tells a copied home directory from a shared one, whose path may differ from host to host.
+    this.copyId = shortHash(`${orNull(() => statSync(dirname(file), { bigint: true }).ino) || file} ${name}`);
+  }
+
+  read(): StoredContext | null {
+    // The state is written last. Read first, it never seems to describe a context that it does not.
+    const bytes = orNull(() => readFileSync(this.stateFile));
+    const saved = unlessFailed(() => readContexts(this.env))?.contexts.get(this.name);
+    if (saved === undefined) return null;
+    const paths = completePaths({ ca: saved.ca ?? null, cert: saved.cert ?? null, key: saved.key ?? null });
+    const material = unlessFailed(() => this.materialIn(paths));
+    if (material === null) return null;
+    const { ca = null, cert = null, key = null } = material;
+    return { endpoints: saved.endpoints, ca, cert, key, paths, state: bytes && stateIn(parseJson(bytes)) };
+  }
+
+  async change(decide: (present: StoredContext) => ContextChange | null): Promise<boolean> {
+    const { refreshContext } = await import("./store.ts");
+    return refreshContext(this.env, this.name, () => {
+      this.cached = null; // an inode number can be reused within one tick of the clock
+      const present = this.read();
+      const change = present && decide(present);
+      return change && present?.paths ? { ...change, paths: present.paths } : null;
+    });
+  }
+
+  async inspect(pem: string): Promise<CertificateFacts> {
+    const { certificateDetails, keyIdIn, parseCertificate } = await import("../../net/tls/inspect.ts");
+    const certificate = parseCertificate(pem, "a certificate of the context");
+    const { name, from, until } = certificateDetails(certificate);
+    return { keyId: keyIdIn(certificate), name, validFrom: from.getTime(), expiresAt: until.getTime() };
+  }
+
+  private materialIn(paths: TlsPaths): ClientMaterial {
+    const fingerprint = fingerprintFiles(paths);
+    if (this.cached?.fingerprint !== fingerprint) this.cached = { fingerprint, material: readMaterial(paths) };
+    return this.cached.material;
+  }
+}

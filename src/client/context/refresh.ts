@@ -1,0 +1,189 @@
+/** Asks the cluster what a context should hold, and checks the response. Saves nothing. */
+import { requestOf } from "../../api/build_request.ts";
+import { listsEndpoint, readClientEndpoint } from "../../api/endpoints.ts";
+import type { ResponseBody } from "../../api/types.ts";
+import { isSameCluster } from "../../lib/connected_command.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { isRecord, parseJson } from "../../lib/json.ts";
+import { unpin } from "../../lib/pinned_endpoint.ts";
+import { splitPem } from "../../net/tls/pem.ts";
+import type { Platform } from "../../runtime/platform.ts";
+import { clusterReportIn } from "../cluster_choice.ts";
+import { resolveEndpoints } from "../host_names.ts";
+import { exchange, probe, type Sender } from "../http/exchange.ts";
+import { parseServerError } from "../http/server_error.ts";
+import type { Announcement } from "./announcement.ts";
+import { addressIn, endpointsFor, resemblesMember } from "./members.ts";
+import { type Responder, type Source, sourceAmong } from "./source.ts";
+import { checksumOf, type ContextState, type Expiry, isDigest, shortHash } from "./state.ts";
+import type { CertificateFacts, ContextChange, ContextStorage, StoredContext } from "./storage.ts";
+
+export interface RefreshOptions {
+  readonly storage: Pick<ContextStorage, "inspect">;
+  readonly sender: Sender & { readonly platform: Platform };
+  readonly announcement: Announcement;
+  /** On the clock of the platform. */
+  readonly deadline: number;
+}
+
+/** A context with the state that describes it. */
+export type KnownContext = StoredContext & { readonly state: ContextState };
+
+type Update = ResponseBody<"POST /v1/context">;
+
+/** How long a silent endpoint delays a survey on a fast network. Milliseconds. */
+const surveyMs = 400;
+/** A certificate is close to its expiry in the last quarter of its lifetime, but no earlier than this. Milliseconds. */
+const warningMsMax = 30 * 24 * 3600 * 1000;
+
+/** The change that brings `context` up to date. Throws a `ProaError` if the cluster gives no usable response. */
+export async function fetchChange(context: KnownContext, options: RefreshOptions): Promise<ContextChange> {
+  const { state } = context;
+  const { source, responders } = await findSource(context, options);
+  const update = await ask(source, state.machine, options);
+  const cert = await checkedCertificate(context, update, options);
+  const ca = await trustedCas(context, update, options);
+  const present = update.endpoints.map(addressIn);
+  const former = state.members ?? vanishedMembers(context.endpoints, { present, source, responders });
+  const followed = source.isCertain ? endpointsFor(context.endpoints, { present, former }) : context.endpoints;
+  const endpoints = followed.join() === context.endpoints.join() ? undefined : followed;
+  const isFinal = context.cert !== null && update.ca !== null && update.renew_in_ms === null && cert === undefined;
+  return {
+    ca,
+    cert,
+    endpoints,
+    state: {
+      machine: state.machine,
+      checksum: checksumOf({ endpoints: followed, ca: ca ?? context.ca, cert: cert ?? context.cert }),
+      // The cluster has yet to see the new certificate on this machine, and its digest is that of the old one.
+      // A certificate can also become due while the node responds.
+      digest: cert === undefined && update.renew_in_ms !== 0 ? update.digest : undefined,
+      cluster: source.isCertain ? source.cluster : state.cluster,
+      members: source.isCertain ? present : state.members,
+      cas: blocksIn(update.ca ?? "").map(shortHash),
+      renew_in_ms: update.renew_in_ms ?? undefined,
+      expiry: isFinal ? expiryOf(await options.storage.inspect(context.cert)) : undefined,
+    },
+  };
+}
+
+export function expiryOf({ validFrom, expiresAt }: CertificateFacts): Expiry {
+  return { warn_at: expiresAt - Math.min((expiresAt - validFrom) / 4, warningMsMax), expires_at: expiresAt };
+}
+
+/** The node that has announced a change is alive, so the usual refresh waits for no other endpoint. */
+async function findSource(
+  { endpoints: saved, state: { cluster: own, members, attempt } }: KnownContext,
+  { announcement, sender }: RefreshOptions,
+): Promise<{ readonly source: Source; readonly responders: readonly Responder[] }> {
+  const { endpoint, cluster, elapsedMs } = announcement;
+  const isListed = listsEndpoint(saved, unpin(endpoint).endpoint);
+  const isOwn = own === undefined ? saved.length === 1 : members !== undefined && isSameCluster(own, cluster);
+  if (isListed && isOwn && (attempt?.failures ?? 0) === 0)
+    return { source: { cluster, endpoints: [endpoint], isCertain: true }, responders: [{ endpoint, cluster }] };
+  const responders: Responder[] = [];
+  const probes = (await resolveEndpoints(saved.map(addressIn), sender)).map(async (each) => {
+    const response = await probe(each, "GET /livez", surveyMs + elapsedMs, sender);
+    const report = response && clusterReportIn(response.headers);
+    if (response?.status === 200 && report !== null) responders.push({ endpoint: each, cluster: report });
+  });
+  await Promise.all(probes);
+  const source = sourceAmong(responders, { own, saved });
+  if (source === null) throw new ProaError("UNREACHABLE", "the cluster of the context does not respond");
+  return { source, responders };
+}
+
+async function ask(source: Source, machine: string, { sender, deadline }: RefreshOptions): Promise<Update> {
+  let failure = new ProaError("UNREACHABLE", "no response in time");
+  for (const endpoint of source.endpoints) {
+    const timeoutMs = Math.floor(deadline - sender.platform.clock.now());
+    if (timeoutMs < 1) break;
+    const headers = { "X-Proa-Timeout-Ms": String(timeoutMs) };
+    const request = requestOf("POST /v1/context", { body: { machine }, headers });
+    const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
+    const result = await exchange(endpoint, request, limits, sender);
+    if (result.kind === "failed") {
+      failure = result.rejection ?? new ProaError("UNREACHABLE", `${unpin(endpoint).endpoint}: ${result.reason}`);
+      continue;
+    }
+    const { status, body, headers: responseHeaders } = result.response;
+    const cluster = clusterReportIn(responseHeaders);
+    const json = status === 200 ? parseJson(body) : null;
+    if (cluster !== null && isSameCluster(cluster, source.cluster) && isUpdate(json)) return json;
+    failure = parseServerError(body, status) ?? new ProaError("INTERNAL", "the response cannot be used");
+    if (status === 401) break; // each node would count a wrong password
+  }
+  throw failure;
+}
+
+/** An endpoint that does not parse would make the whole contexts file unreadable. */
+function isUpdate(json: unknown): json is Update {
+  const { digest, endpoints, ca, certificate, renew_in_ms } = isRecord(json) ? json : {};
+  return (
+    typeof digest === "string" &&
+    isDigest(digest) &&
+    Array.isArray(endpoints) &&
+    endpoints.every((each) => typeof each === "string" && readClientEndpoint(each).ok) &&
+    [ca, certificate].every((pem) => pem === null || typeof pem === "string") &&
+    (renew_in_ms === null || typeof renew_in_ms === "number")
+  );
+}
+
+/** Undefined if the certificate stays. Through a proxy that ends TLS, the response may be about the proxy's certificate. */
+async function checkedCertificate(
+  { cert }: StoredContext,
+  { certificate }: Update,
+  { storage }: RefreshOptions,
+): Promise<string | undefined> {
+  if (cert === null || certificate === null) return undefined;
+  const [before, after] = await Promise.all([storage.inspect(cert), storage.inspect(certificate)]);
+  if (after.keyId === before.keyId && after.name === before.name) return certificate;
+  throw new ProaError("TLS_FAILED", "the cluster sent the certificate of another key or user");
+}
+
+/**
+ * Undefined if the CAs stay. Only a context with a CA has verified the node that names the new ones. CAs that were never
+ * the cluster's stay, such as that of a proxy.
+ */
+async function trustedCas(
+  { ca, state: { cas = [] } }: KnownContext,
+  update: Update,
+  { storage }: RefreshOptions,
+): Promise<string | undefined> {
+  if (ca === null || update.ca === null) return undefined;
+  const [saved, present] = [blocksIn(ca), blocksIn(update.ca)];
+  const others = saved.filter((block) => !present.includes(block));
+  if (present.length === 0 || (others.length === 0 && present.every((block) => saved.includes(block))))
+    return undefined;
+  const familyOf = async (block: string): Promise<string> => authorityFamily((await storage.inspect(block)).name);
+  const families = await Promise.all(present.map(familyOf));
+  const kept: string[] = [];
+  for (const block of others)
+    if (!cas.includes(shortHash(block)) && !families.includes(await familyOf(block))) kept.push(block);
+  const blocks = [...present, ...kept];
+  return blocks.length === saved.length && blocks.every((block) => saved.includes(block)) ? undefined : blocks.join("");
+}
+
+function blocksIn(pem: string): readonly string[] {
+  return splitPem(pem).map((block) => `${block.trim()}\n`);
+}
+
+/** The CAs of one cluster have its name, and a rotation appends eight digits to the first 50 characters. */
+function authorityFamily(name: string): string {
+  return Array.from(name.replace(/(?:-[0-9a-f]{8})+$/, ""))
+    .slice(0, 50)
+    .join("");
+}
+
+/** For the first response: the entries that look like members and lead nowhere, although a listed member responds. */
+function vanishedMembers(
+  saved: readonly string[],
+  found: { readonly present: readonly string[]; readonly source: Source; readonly responders: readonly Responder[] },
+): readonly string[] {
+  const { present, source, responders } = found;
+  const working = responders
+    .filter(({ cluster }) => isSameCluster(cluster, source.cluster))
+    .map(({ endpoint }) => unpin(endpoint).endpoint);
+  if (!working.some((endpoint) => listsEndpoint(present, endpoint))) return [];
+  return saved.filter((each) => !listsEndpoint(working, each) && resemblesMember(each, present));
+}
