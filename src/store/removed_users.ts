@@ -75,6 +75,9 @@ function revocationsOf(listed: readonly ClusterRecord[], records: Records, now: 
   const excess = revoked.length + listed.length - removalRevocationsMax;
   const hasExpired = (record: ClusterRecord): boolean => {
     const expiresAt = fieldOf(record, "expiresAt");
+    const [revokedAt, lifetimeMs] = [fieldOf(record, "revokedAt"), fieldOf(record, "lifetimeMs")];
+    // The record may lack a renewal that has raced with the revocation, or that a restore has lost.
+    if (typeof revokedAt === "number" && typeof lifetimeMs === "number" && revokedAt + lifetimeMs >= now) return false;
     return typeof expiresAt === "number" && expiresAt < now;
   };
   const expired = excess > 0 ? revoked.filter(hasExpired) : [];

@@ -3,13 +3,14 @@ import type { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { Revocations } from "../../net/http/types.ts";
-import { serialOf } from "../../net/tls/serial_number.ts";
+import { firstSerialOf, isDrawnSerial, serialOf } from "../../net/tls/serial_number.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import { groupZero } from "../group.ts";
 import type { Records } from "../join/join_records.ts";
 import { isMemberCertificate } from "./ca_trust.ts";
 import type { Credentials } from "./caller.ts";
-import { certificateIds, revokedRecordPrefix } from "./certificate_records.ts";
+import { holdersOf } from "./certificate_holder.ts";
+import { certificateIds, keyOf, revokedIn, revokedRecordPrefix } from "./certificate_records.ts";
 import type { EndedCertificates } from "./ended_certificates.ts";
 import type { ExpiredCertificates } from "./expired_certificates.ts";
 import { writeForwardedCertificates } from "./forwarded_certificates.ts";
@@ -27,6 +28,8 @@ const ids = new WeakMap<ClientCertificate, readonly string[]>();
 export class RevokedCertificates implements Revocations {
   /** Never shrinks: the record of an expired certificate may be deleted while a connection with it is still open. */
   private readonly revoked = new Set<string>();
+  /** The keys and the first serial numbers of the revoked certificates, which their renewals share. */
+  private readonly inherited = new Set<string>();
   private lastRead: Records | null = null;
   private readonly listeners = new Set<() => void>();
   private probedAt = -Infinity;
@@ -43,8 +46,9 @@ export class RevokedCertificates implements Revocations {
     node.onChange((group) => {
       this.readRecords();
       const hasEnded = group === groupZero && ended?.refresh() === true;
-      if (this.revoked.size === announced && !hasEnded) return;
-      announced = this.revoked.size;
+      const count = this.revoked.size + this.inherited.size;
+      if (count === announced && !hasEnded) return;
+      announced = count;
       for (const listener of this.listeners) listener();
     });
   }
@@ -85,14 +89,17 @@ export class RevokedCertificates implements Revocations {
 
   private checkRecords(credentials: PresentedCertificates): ProaError | null {
     this.readRecords();
-    const { revoked } = this;
+    const { revoked, inherited } = this;
     if (revoked.size === 0) return null;
     const id = certificateIdsOf(credentials).find(
-      (one) => revoked.has(one) || (revoked.has(serialIn(one)) && !this.isExempt(one, credentials)),
+      (one) =>
+        revoked.has(one) ||
+        inherited.has(firstSerialOf(serialIn(one)) ?? serialIn(one)) ||
+        (revoked.has(serialIn(one)) && !this.isExempt(one, credentials)),
     );
-    if (id === undefined) return null;
+    if (id === undefined && !holdersOf(credentials).some(({ keyId }) => inherited.has(keyId))) return null;
     return clientRejected(
-      `its certificate ${serialIn(id)} was revoked`,
+      id === undefined ? "the key of its certificate was revoked" : `its certificate ${serialIn(id)} was revoked`,
       "ask an administrator for a new certificate: see proa help context export",
       "certificate_revoked",
     );
@@ -118,6 +125,12 @@ export class RevokedCertificates implements Revocations {
     if (records === this.lastRead) return;
     this.lastRead = records;
     for (const { name } of records.list(revokedRecordPrefix)) this.revoked.add(name.slice(revokedRecordPrefix.length));
+    for (const certificate of revokedIn(records)) {
+      const key = keyOf(certificate);
+      if (key !== undefined) this.inherited.add(key);
+      // The number also covers the renewals that a restore has lost together with the key.
+      if (certificate.ca !== undefined && isDrawnSerial(certificate.serial)) this.inherited.add(certificate.serial);
+    }
   }
 }
 
