@@ -15,6 +15,7 @@ export const clientCertificate = z.strictObject({
     .optional()
     .describe("whether its client can renew it; absent for that of a host, and until the cluster knows its key"),
   contested: boolean.optional().describe("set if clients have presented it with different keys, so one is forged"),
+  missed_by: z.array(text).optional().describe("only in `expiring`: the machines that have missed their renewal"),
   machines: z
     .array(
       z.strictObject({
@@ -45,7 +46,7 @@ export const clientCertificates = z.strictObject({
     .array(clientCertificate)
     .optional()
     .describe(
-      "the certificates without a successor, from 30 days before their expiry to 7 days after it; they expire with their CA at the latest",
+      "the certificates without a successor, from 30 days before their expiry to 7 days after it; they expire with their CA at the latest; one that machines renew is included once a machine is in the last quarter of its lifetime",
     ),
 });
 

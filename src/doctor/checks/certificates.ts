@@ -3,7 +3,7 @@ import type { Examination } from "../examination.ts";
 import type { Finding, Severity } from "../finding.ts";
 import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
-import { nodesText } from "../../lib/phrases.ts";
+import { listText, nodesText } from "../../lib/phrases.ts";
 import { forShell, optionWords, quoteAlways } from "../../lib/shell_quote.ts";
 import { holderRemedy, holderText, namedHoldersMax, rotationCommand } from "../../lib/rotation_advice.ts";
 import { type Hint, proa } from "../../lib/errors.ts";
@@ -73,18 +73,26 @@ function clientFindings(
   { expiringCertificates = [], isManaged }: Examination,
   reported: Examination["ownCertificate"],
 ): readonly Finding[] {
-  const all = expiringCertificates.map(({ serial, name, expires_at }) => ({
+  const all = expiringCertificates.map(({ serial, name, expires_at, missed_by: missedBy }) => ({
     serial,
+    missedBy,
     name: name ?? "",
     until: Date.parse(expires_at ?? ""),
   }));
   const own = all.filter(({ name, until }) => name === reported?.name && until === reported.until);
   return all
     .filter((one) => own.length !== 1 || one !== own[0])
-    .map(({ serial, name, until }) => {
+    .map(({ serial, name, until, missedBy }) => {
+      if (missedBy !== undefined && until >= Date.now()) {
+        const subject = `the client certificate of ${name} on ${listText(missedBy)} has missed its renewal, and`;
+        const command = [proa`doctor`, " on that machine, which renews the certificate if it can write its context"];
+        const finding = expiryFinding(subject, { until, nodes: [], here: false, command, runsElsewhere: true });
+        return { ...finding, severity: "advice" };
+      }
       const issue = proa`context export FILE ${optionWords("for", name)} ${isManaged ? [] : ["--ca-key", "CA_KEY"]}`;
       const command = [issue, `${isManaged ? " on a host" : ""}, and import the file on the client with --replace`];
-      const subject = `the client certificate ${serial} of ${name} has no successor, and`;
+      const place = missedBy === undefined ? "" : ` on ${listText(missedBy)}`;
+      const subject = `the client certificate ${serial} of ${name}${place} has no successor, and`;
       return {
         ...expiryFinding(subject, { until, nodes: [], here: false, command }),
         severity: "advice",

@@ -1,11 +1,16 @@
 /** Finds the client certificates whose expiry ends a user's access. The doctor, the metric and the dashboard share this rule. */
 import type { ServiceContext } from "../context.ts";
-import { issuedIn, revocationOf, type StoredCertificate } from "./certificate_records.ts";
+import { isRenewable, issuedIn, revocationOf, type StoredCertificate } from "./certificate_records.ts";
 import type { Cryptography } from "../join/cryptography.ts";
 import { authorityIn, type Records, rotationIn } from "../join/join_records.ts";
-import { lastOfEachUser } from "../../api/certificate_successors.ts";
+import { isOverdue, lastOfEachUser } from "../../api/certificate_successors.ts";
 
-type DatedCertificate = StoredCertificate & { readonly name: string; readonly expiresAt: number };
+type DatedCertificate = StoredCertificate & {
+  readonly name: string;
+  readonly expiresAt: number;
+  /** The machines that have missed their renewal. `expiresAt` is then the earliest of their expiries. */
+  readonly missedBy?: readonly string[];
+};
 
 const dayMs = 86_400_000;
 /** An alert must not resolve at the moment at which the application fails. */
@@ -14,6 +19,7 @@ const reportedAfterExpiryMs = 7 * dayMs;
 /**
  * The listed certificates without a successor, the earliest expiry first. A successor is a certificate of the same user
  * that lasts longer. `expiresAt` is no later than the end of the CA. The certificates of the hosts do not count, because their nodes renew them.
+ * A certificate that a machine renews counts only once a machine has missed its renewal.
  */
 export function withoutSuccessor({
   node: { records },
@@ -27,13 +33,24 @@ export function withoutSuccessor({
     .filter(({ name }) => !rules.enabled || rules.users.has(name));
   if (candidates.length === 0) return [];
   const caEnds = caEndsIn(records, platform.cryptography, now);
-  const dated = candidates.map((one) =>
-    one.ca === undefined ? one : { ...one, expiresAt: Math.min(one.expiresAt, caEnds.get(one.ca) ?? -Infinity) },
-  );
-  return lastOfEachUser(
-    dated.filter(({ expiresAt }) => expiresAt >= now - reportedAfterExpiryMs),
-    now,
-  );
+  const withCaEnd = <C extends { readonly expiresAt: number; readonly ca?: string }>(one: C): C =>
+    one.ca === undefined ? one : { ...one, expiresAt: Math.min(one.expiresAt, caEnds.get(one.ca) ?? -Infinity) };
+  const isReported = ({ expiresAt }: { readonly expiresAt: number }): boolean =>
+    expiresAt >= now - reportedAfterExpiryMs;
+  const dated = candidates.map(withCaEnd).filter(isReported);
+  const last = new Set(lastOfEachUser(dated, now));
+  return dated
+    .flatMap((one): DatedCertificate | [] => {
+      if (!isRenewable(one) || one.machines === undefined) return last.has(one) ? one : [];
+      // Once no machine can use the certificate, another certificate of the user has presumably replaced it.
+      if (one.expiresAt < now && !last.has(one)) return [];
+      const missed = one.machines
+        .map(withCaEnd)
+        .filter((machine) => isReported(machine) && isOverdue(machine.expiresAt - now, one.lifetimeMs));
+      const expiresAt = Math.min(...missed.map((machine) => machine.expiresAt));
+      return missed.length === 0 ? [] : { ...one, expiresAt, missedBy: missed.map(({ name }) => name) };
+    })
+    .sort((a, b) => a.expiresAt - b.expiresAt);
 }
 
 /**

@@ -7,7 +7,10 @@ import { isRenewable, type StoredCertificate } from "./certificate_records.ts";
 import { ownCasOf } from "./own_cas.ts";
 
 /** Shows the newest renewal of `certificate`. */
-export function certificateJson(certificate: StoredCertificate, context: ServiceContext): Json<"clientCertificate"> {
+export function certificateJson(
+  certificate: StoredCertificate & { readonly missedBy?: readonly string[] },
+  context: ServiceContext,
+): Json<"clientCertificate"> {
   const { name = null, issuer = null, expiresAt, revokedAt, renewedAt, lifetimeMs, isContested } = certificate;
   const cas = ownCasOf(context);
   const timeOf = (ms: number | undefined): string | null => (ms === undefined ? null : isoText(ms));
@@ -23,6 +26,7 @@ export function certificateJson(certificate: StoredCertificate, context: Service
     expires_at: timeOf(expiresAt),
     revoked_at: timeOf(revokedAt),
     ...(lifetimeMs !== undefined && { renewable: isRenewable(certificate) }),
+    ...(certificate.missedBy && { missed_by: [...certificate.missedBy] }),
     ...(isContested && { contested: true }),
     ...(machines.length > 0 && revokedAt === undefined && { machines }),
   };

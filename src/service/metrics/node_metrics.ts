@@ -241,7 +241,7 @@ const certificates: readonly Metric[] = [
     // It has no labels, because every user may read metrics, and only root may list the users.
     name: "proa_client_certificate_expiry_time_seconds",
     type: "gauge",
-    help: "Unix time at which the first listed client certificate without a successor expires; absent if there is none",
+    help: "Unix time at which the first listed client certificate without a successor expires; one that renews itself counts once it is overdue; absent if there is none",
     read: ({ clientCertificateExpiresAt: at }) => (at === undefined ? null : at / 1000),
   },
 ];
