@@ -28,6 +28,7 @@ import { fencedGroups, type Fencing, inheritLineage, recordRecovery, requireCloc
 import { featureLevels } from "../wire/mod.ts";
 import { scratchDirectory } from "./scratch_directory.ts";
 import { quoteAlways } from "../lib/shell_quote.ts";
+import { markLostRenewals } from "./restored_certificates.ts";
 
 export interface RecoverRequest {
   /** The path as the operator gave it. */
@@ -87,6 +88,7 @@ export async function recoverDirectory(
       store.raiseLevel(featureLevels.epochs);
       endSavedRotation(store);
       if (hadOtherMembers(survivor)) markCaInherited(store);
+      markLostRenewals(store);
       inheritLineage(store, survivor.identity.clusterId);
       recordRecovery(store, survivor.identity.clusterId);
     } else {

@@ -24,6 +24,7 @@ import { ProaError } from "../lib/errors.ts";
 import { fencedGroups, type Fencing, inheritLineage, type SavedState } from "./fencing.ts";
 import { stateOf } from "./survivor.ts";
 import { scratchDirectory } from "./scratch_directory.ts";
+import { markLostRenewals } from "./restored_certificates.ts";
 
 export interface RestoreRequest extends BackupAccess {
   /** A backup of proa, a snapshot of etcd, a directory of backups, or an S3 address. */
@@ -139,6 +140,7 @@ function newCluster(
   if (replica === null) store.raiseLevel(featureLevels.epochs);
   const hasEndedRotation = endSavedRotation(store);
   const hasMarkedCa = markCaInherited(store);
+  const hasMarkedRenewals = markLostRenewals(store);
   const hasInherited = replica === null && main.clusterId !== undefined && inheritLineage(store, main.clusterId);
   if (withoutAuth) store.disableAuth();
   const revision = (replica ?? store).revision + bumpRevision;
@@ -147,6 +149,7 @@ function newCluster(
   const changes = [
     ...(hasEndedRotation ? ["rotation ended"] : []),
     ...(hasMarkedCa ? ["inherited CA"] : []),
+    ...(hasMarkedRenewals ? ["lost renewals"] : []),
     ...(hasInherited ? ["lineage"] : []),
     ...(withoutAuth ? ["without auth"] : []),
     ...(beginsEpoch ? [] : ["new lease ids"]),

@@ -36,6 +36,7 @@ import { finishRotation } from "../../service/join/ca_rotation.ts";
 import type { Call } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { rotationLine } from "../../lib/rotation_advice.ts";
+import { allowForLostRenewals } from "../../service/access/lost_renewals.ts";
 
 /** The certificates that a node has loaded, and the connections that they have authenticated. */
 export interface RunningTls {
@@ -189,6 +190,7 @@ export class PkiMaintenance {
         const revision = node.records.get(caRecord)?.revision;
         const isAdoptionDue = adoptionChanges(node, isOldCaSuperseded(call.context)).length > 0;
         if (revision !== undefined && (revision !== followed || isAdoptionDue)) followed = await this.adopt(call, tls);
+        await allowForLostRenewals(call);
         await finishRotation(call);
         return false;
       },

@@ -15,12 +15,13 @@ import {
   type StoredCertificate,
   updateChange,
 } from "./certificate_records.ts";
+import { allowForLostRenewals } from "./lost_renewals.ts";
 
 /**
  * Returns false if `records`, from which the caller has decided, are outdated. Deletes the records of ended certificates.
  * Throws TOO_LARGE for `action` if the list is full.
  */
-export function storeListed(
+export async function storeListed(
   call: Call,
   action: string,
   records: Records,
@@ -28,6 +29,7 @@ export function storeListed(
 ): Promise<boolean> {
   const { context } = call;
   const { cryptography } = context.platform;
+  if (await allowForLostRenewals(call)) return false;
   const others = issuedIn(records).filter((one) => certificateId(one) !== certificateId(certificate));
   const hasEnded = endTest(records, cryptography, context.platform.wallTime());
   const valid = others.filter((one) => !hasEnded(one));

@@ -16,6 +16,7 @@ import { unlessRotationBegins } from "./certificate_list.ts";
 import { machineName } from "./certificate_machines.ts";
 import { type StoredCertificate, updateChange } from "./certificate_records.ts";
 import { type RenewalRequest, renewalStep, renewalTimeOf } from "./certificate_renewal.ts";
+import { allowForLostRenewals } from "./lost_renewals.ts";
 import { ownCasOf } from "./own_cas.ts";
 
 interface Successor {
@@ -32,6 +33,7 @@ export const updateContext = operation<Json<"contextRequest">, Json<"clientConte
     const { certificate, lacksCertificate = false } = caller.credentials;
     const arrivedAt = context.platform.wallTime();
     await catchUp(call);
+    await allowForLostRenewals(call);
     const successor =
       certificate === undefined || machine === undefined
         ? null

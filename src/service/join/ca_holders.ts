@@ -1,5 +1,5 @@
 /** Finds the listed clients that the end of a CA would lock out. A client that is not listed is unknown to the cluster. */
-import { issuedIn, revocationOf, type StoredCertificate } from "../access/certificate_records.ts";
+import { issuedIn, lastExpiryOf, revocationOf, type StoredCertificate } from "../access/certificate_records.ts";
 import type { ServiceContext } from "../context.ts";
 import type { Records } from "./join_records.ts";
 
@@ -34,14 +34,15 @@ function unrevokedIn(records: Records): readonly StoredCertificate[] {
 }
 
 function holdersOfKey(certificate: StoredCertificate, ca: string, now: number): readonly Holder[] {
-  const { machines, host, expiresAt = -Infinity } = certificate;
+  const { machines, host } = certificate;
+  const expiresAt = certificate.expiresAt === undefined ? -Infinity : lastExpiryOf(certificate);
   const valid = machines?.filter((machine) => machine.expiresAt >= now) ?? [];
   if (valid.length > 0)
     return valid
       .filter((machine) => machine.ca === ca)
       .map((machine) => ({ certificate, machine: machine.name, expiresAt: machine.expiresAt }));
-  // A node renews the certificate of its host. An empty list means that every machine has changed to another key.
-  if (host !== undefined || machines?.length === 0) return [];
+  // A node renews the certificate of its host.
+  if (host !== undefined) return [];
   // This includes a renewal that a machine has saved, and has not presented before its previous certificate expired.
   return certificate.ca === ca && expiresAt >= now ? [{ certificate, machine: null, expiresAt }] : [];
 }
