@@ -4,6 +4,7 @@ import type { Extension, JsonAttributeObject, Name, PublicKey } from "@peculiar/
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import { ProaError } from "../../lib/errors.ts";
+import { datedSerial } from "./issue_time.ts";
 import { newPrivateKey, publicKeyOf } from "./keys.ts";
 import { certificateHost } from "./names.ts";
 
@@ -155,7 +156,7 @@ async function signAs(
   const pkcs8 = new Uint8Array(key.export({ type: "pkcs8", format: "der" }));
   const certificate = await x509.X509CertificateGenerator.create({
     ...unsigned,
-    serialNumber: serial ?? newSerialNumber(),
+    serialNumber: serial ?? datedSerial(randomBytes, Date.now()),
     issuer,
     notBefore: validity.from,
     notAfter: validity.until,
@@ -185,10 +186,3 @@ const curves: Readonly<Record<string, { readonly namedCurve: string; readonly ha
   secp384r1: { namedCurve: "P-384", hash: "SHA-384" },
   secp521r1: { namedCurve: "P-521", hash: "SHA-512" },
 };
-
-/** Positive and unique, because CAs and browsers identify certificates by their serial number. */
-function newSerialNumber(): string {
-  const bytes = randomBytes(16);
-  bytes.writeUInt8((bytes.readUInt8(0) & 0x3f) | 0x40, 0);
-  return bytes.toString("hex");
-}

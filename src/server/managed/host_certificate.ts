@@ -1,4 +1,6 @@
 /** Keeps the certificate of root on this host in the cluster's list, replaces it when it has ended, and ends those of removed hosts. */
+import { rootRole } from "../../auth/rules.ts";
+import { earliestIssueOf } from "../../net/tls/issue_time.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import {
   certificateId,
@@ -10,6 +12,7 @@ import {
 import { addCertificate } from "../../service/access/certificates.ts";
 import { revokeRemovedHosts } from "../../service/access/removed_hosts.ts";
 import type { Records } from "../../service/join/join_records.ts";
+import { removalOf } from "../../store/mod.ts";
 import type { BackgroundTask } from "../background_task.ts";
 import type { PkiDirectory } from "./pki_directory.ts";
 
@@ -24,11 +27,13 @@ export interface HostCertificateOptions {
 export function hostCertificateTask({ pki, issuedCount, replace }: HostCertificateOptions): BackgroundTask {
   const { cryptography } = pki;
   let handled: { readonly records: Records; readonly count: number } | null = null;
+  /** The last removal of the user root that this process has answered with a new key. */
+  let replacedAfter: number | undefined;
   return {
     failure: "cannot list or replace the certificate of root on this host",
     intervalMs: 250,
     async run(call) {
-      const { node } = call.context;
+      const { node, access } = call.context;
       const { records } = node;
       const count = issuedCount();
       const { removed, ready } = node.view(0);
@@ -39,9 +44,19 @@ export function hostCertificateTask({ pki, issuedCount, replace }: HostCertifica
       if (own !== null && ownCasIn(records).some((ca) => cryptography.hasSigned(ca, pem))) {
         const host = { node: node.id, clusterId: node.clusterId, keyId: cryptography.keyIdOf(pem) };
         const isKeyRevoked = revokedIn(records).some((one) => one.host?.keyId === host.keyId);
-        if (isKeyRevoked || revocationOf(records, own) !== null) await replace();
-        else if (!issuedIn(records).some((one) => one.host && certificateId(one) === certificateId(own)))
-          await addCertificate(call, pem, host);
+        const removal = removalOf(records, rootRole)?.revision;
+        const issuedAt = earliestIssueOf({ serial: own.serial, validFrom: own.from.getTime() });
+        // A new key counts once it is listed, even if the clock of this host dates it before the removal.
+        const hasEnded =
+          removal !== replacedAfter && access.ended.isOfRemovedUser({ name: rootRole, issuedAt, keyId: host.keyId });
+        const isListed = issuedIn(records).some(
+          // A recovery keeps the certificate, and changes the id of the cluster.
+          (one) => one.host?.clusterId === host.clusterId && certificateId(one) === certificateId(own),
+        );
+        if (isKeyRevoked || hasEnded || revocationOf(records, own) !== null) {
+          await replace();
+          replacedAfter = removal;
+        } else if (!isListed) await addCertificate(call, pem, host);
       }
       handled = { records, count };
       return false;

@@ -15,6 +15,7 @@ import {
   type StoredCertificate,
   updateChange,
 } from "./certificate_records.ts";
+import { unlessUserIsRemoved } from "./listing_after_removal.ts";
 import { allowForLostRenewals } from "./lost_renewals.ts";
 
 /**
@@ -44,6 +45,7 @@ export async function storeListed(
   return changeRecords(call, [
     ...obsolete.map(deleteChange),
     ...unlessRotationBegins(records),
+    unlessUserIsRemoved(records, certificate.name ?? ""),
     updateChange(records, certificate),
   ]);
 }

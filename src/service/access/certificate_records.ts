@@ -7,14 +7,12 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { firstSerialOf, type Serial, serialForms } from "../../net/tls/serial_number.ts";
+import { issuedRecordPrefix, revokedRecordPrefix } from "../../store/mod.ts";
 import { type CommandCursor, type RecordChange, writeRecordChanges, writeRules } from "../../wire/mod.ts";
 import type { Cryptography } from "../join/cryptography.ts";
 import { authorityIn, type Records } from "../join/join_records.ts";
 
-/** Followed by a {@link certificateId}. Holds a {@link StoredCertificate}. */
-export const issuedRecordPrefix = "certificate/issued/";
-/** The same for a revoked certificate. It covers the id in its name, the renewals of that certificate, and its key. */
-export const revokedRecordPrefix = "certificate/revoked/";
+export { issuedRecordPrefix, revokedRecordPrefix };
 
 /** For each of the two prefixes, so that certificates leave room for the other cluster records. */
 export const certificatesMax = 1000;
@@ -43,6 +41,8 @@ export interface StoredCertificate extends Serial {
   readonly revokedAt?: number;
   /** Set if the cluster has recorded the certificate with its key. Format (0.7.0): the record lacks it. */
   readonly keyId?: string;
+  /** In place of `keyId`, if the certificate was added after a user of its name had been removed. It makes the key count. */
+  readonly admittedKey?: string;
   /** The lifetime of each renewal. Null if the certificate must not be renewed. Format (0.7.0): the record lacks it. */
   readonly lifetimeMs?: number | null;
   /** Set if `keyId` is the key of the first client that presented the certificate, and no administrator has confirmed it. */

@@ -85,7 +85,9 @@ function removalsIn(records: Records, retired: readonly number[], node: Pick<Nod
     users.set(name, { removedAt: removalOf(records, name)?.removedAt ?? Infinity, keyIds: new Set() });
   }
   const hosts = new Map(retired.map((id) => [hostName({ id, clusterId: node.clusterId }), id]));
-  for (const { name = "", host, keyId = host?.keyId } of users.size + hosts.size === 0 ? [] : issuedIn(records)) {
+  for (const { name = "", host, admittedKey, keyId = admittedKey } of users.size + hosts.size === 0
+    ? []
+    : issuedIn(records)) {
     if (keyId !== undefined) users.get(name)?.keyIds.add(keyId);
     if (host?.clusterId === node.clusterId && retired.includes(host.node)) hosts.set(host.keyId, host.node);
   }

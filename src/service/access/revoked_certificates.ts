@@ -9,7 +9,7 @@ import { groupZero } from "../group.ts";
 import type { Records } from "../join/join_records.ts";
 import { isMemberCertificate } from "./ca_trust.ts";
 import type { Credentials } from "./caller.ts";
-import { holdersOf } from "./certificate_holder.ts";
+import { holdersOf, holderText } from "./certificate_holder.ts";
 import { certificateIds, keyOf, revokedIn, revokedRecordPrefix } from "./certificate_records.ts";
 import type { EndedCertificates } from "./ended_certificates.ts";
 import type { ExpiredCertificates } from "./expired_certificates.ts";
@@ -142,7 +142,10 @@ export function certificateIdsOf({ certificate, forwarded }: PresentedCertificat
 
 /** Appends the certificates of `credentials` to a delegation token. Null if there is neither. */
 export function withCertificateIds(token: string | null, credentials: PresentedCertificates): string | null {
-  return writeForwardedCertificates(token, certificateIdsOf(credentials));
+  const { certificate, forwarded, commonName } = credentials;
+  // A node that has forwarded the request is no holder, although it may have the name of a removed user.
+  const holders = holdersOf(commonName === null && certificate?.isServer === true ? { forwarded } : credentials);
+  return writeForwardedCertificates(token, [...certificateIdsOf(credentials), ...holders.map(holderText)]);
 }
 
 /** Empty for a member of a cluster with its own CA, whose certificate ends with its membership. */
