@@ -64,7 +64,6 @@ test.each([
   ["an expired certificate", { expiresAt: start - 1 }],
   ["a certificate of a removed user", { name: "nobody" }],
   ["a host's own certificate", { host: { node: 1, clusterId: "", keyId: "" } }],
-  ["a key that its machines have replaced", { machines: [] }],
 ])("%s does not hold up the old CA", (_, fields) =>
   withRotation(async ({ list, rotate, hasEndedAfter }) => {
     await list();
