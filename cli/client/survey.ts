@@ -2,7 +2,7 @@
 import { clusterView, contactMsMax, recoveryFailureOf, type Survey } from "../../src/api/cluster_view.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import { attemptOf, type EndpointFailure, failureOfError } from "../../src/api/endpoints.ts";
-import type { HttpClient } from "../../src/client/http/client.ts";
+import type { HttpClient, IsEnough } from "../../src/client/http/client.ts";
 import { isNodeReport, parseNodeReport, type NodeReport } from "../../src/api/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
 import { isSameCluster } from "../../src/lib/connected_command.ts";
@@ -53,20 +53,24 @@ async function withRelayed(client: HttpClient, direct: LocatedSurvey): Promise<L
 /** The part of {@link survey} that finds the nodes to which this client can connect. */
 export async function surveyDirectly(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
   const queried = new Set(endpoints);
-  const configured = await queryAll(client, endpoints);
+  const early: Reply[] = [];
+  // A host that is switched off must not use up the time in which the members that no endpoint names are queried.
+  const configured = await queryAll(client, endpoints, async (results) => {
+    const known = results.flatMap((result) => replyOf(result).report ?? []);
+    if (!known.every((one) => known.every((other) => isSameCluster(one, other)))) return false;
+    const others = unqueriedMembers(known, queried);
+    for (const endpoint of others) queried.add(endpoint);
+    early.push(...(await queryAll(client, others)));
+    const all = [...known, ...early.flatMap(({ report }) => report ?? [])];
+    return known.length > 0 && client.clusters?.hasMajority === true && unqueriedMembers(all, new Set()).length === 0;
+  });
   const replies = withoutOtherClusters(client, configured);
   const known = replies.flatMap(({ report }) => report ?? []);
   const [denial] = replies.flatMap((reply) => reply.denial ?? []);
   if (known.length === 0 && denial !== undefined) throw denial;
-  const others = known.flatMap(({ servers, node_id }) => {
-    const unknown = servers.filter(
-      ({ id, service }) => id !== node_id && !known.some((report) => report.node_id === id) && !queried.has(service),
-    );
-    return unknown.map(({ service }) => service);
-  });
   const isForeign = ({ report }: Reply): boolean =>
     report !== null && !known.every((own) => isSameCluster(own, report));
-  const learned = await queryAll(client, [...new Set(others)]);
+  const learned = [...early, ...(await queryAll(client, unqueriedMembers(known, queried)))];
   const all = [
     ...replies,
     ...learned.map((reply) => (isForeign(reply) ? { ...reply, ...otherCluster, report: null } : reply)),
@@ -86,6 +90,14 @@ export async function surveyDirectly(client: HttpClient, endpoints: readonly str
     .filter(({ report }) => report === null)
     .map((each) => underOwnName({ ...each, ...recoveryAt(each.endpoint) }));
   return { reports: [...reports.values()].sort((a, b) => a.node_id - b.node_id), silent, endpointOf };
+}
+
+/** The endpoints of the members that `known` lists but does not include, except those in `queried`. */
+function unqueriedMembers(known: readonly NodeReport[], queried: ReadonlySet<string>): readonly string[] {
+  const missing = known
+    .flatMap(({ servers }) => servers)
+    .filter(({ id, service }) => !known.some(({ node_id }) => node_id === id) && !queried.has(service));
+  return [...new Set(missing.map(({ service }) => service))];
 }
 
 /** The failure of a member is looked up by the endpoint that the cluster lists, which is never pinned. */
@@ -116,8 +128,12 @@ export interface Reply extends EndpointFailure {
 }
 
 /** The report of the node at each endpoint, without discovering other nodes. */
-export async function queryAll(client: HttpClient, endpoints: readonly string[]): Promise<readonly Reply[]> {
-  return (await client.queryEach(endpoints, requestOf("GET /api/status", {}), statusTimeoutMs)).map(replyOf);
+export async function queryAll(
+  client: HttpClient,
+  endpoints: readonly string[],
+  isEnough?: IsEnough,
+): Promise<readonly Reply[]> {
+  return (await client.queryEach(endpoints, requestOf("GET /api/status", {}), statusTimeoutMs, isEnough)).map(replyOf);
 }
 
 function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string }): Reply {

@@ -83,11 +83,13 @@ export class ClusterChoice {
   /** The cluster that each configured endpoint reported last. */
   private readonly reported = new Map<string, Cluster>();
   /** For each configured endpoint, itself or the pinned endpoints of its addresses. */
-  private readonly endpoints: Map<string, readonly string[]>;
+  private endpoints: Map<string, readonly string[]>;
   /** The cluster of each endpoint that responded with a recovery since the chosen cluster last served. */
   private readonly recoveries = new Map<string, Cluster>();
   /** Recoveries beside which the chosen cluster has served. They lack its later writes. */
   private readonly forks = new Set<Cluster>();
+  /** The endpoints that have stayed silent since their last response. */
+  private readonly silent = new Set<string>();
   private readonly named = new Set<string>();
   private chosen: Cluster | null = null;
   private hasFollowedRecovery = false;
@@ -98,6 +100,12 @@ export class ClusterChoice {
     private readonly listener: ChoiceListener | null = null,
   ) {
     this.endpoints = new Map(endpoints.map((endpoint) => [endpoint, [endpoint]]));
+  }
+
+  /** Replaces the configured endpoints. The choice stays. */
+  onEndpoints(endpoints: readonly string[]): void {
+    this.endpoints = new Map(endpoints.map((endpoint) => [endpoint, this.endpoints.get(endpoint) ?? [endpoint]]));
+    for (const each of this.reported.keys()) if (!this.endpoints.has(unpin(each).endpoint)) this.reported.delete(each);
   }
 
   /** Each address of a configured name counts as an endpoint, for as long as the name has it. */
@@ -112,9 +120,19 @@ export class ClusterChoice {
     return this.reported.has(endpoint);
   }
 
+  onSilent(endpoint: string): void {
+    this.silent.add(endpoint);
+  }
+
+  /** Keeps the order of `endpoints`, except that the silent ones come last. */
+  inOrderOfUse(endpoints: readonly string[]): readonly string[] {
+    return endpoints.toSorted((a, b) => Number(this.silent.has(a)) - Number(this.silent.has(b)));
+  }
+
   /** Only a configured endpoint counts towards a majority. A recovery is also followed to an address that a node listed. */
   record(endpoint: string, report: ClusterReport): void {
     const cluster = this.clusterOf(report, endpoint);
+    this.silent.delete(endpoint);
     if (this.endpoints.has(unpin(endpoint).endpoint)) this.reported.set(endpoint, cluster);
     if (report.lineage) cluster.lineage = report.lineage;
     if (report.recovered_from !== undefined) cluster.origins = report.recovered_from;

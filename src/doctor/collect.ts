@@ -37,32 +37,38 @@ export const reportTimeoutMs = 1800;
 const resurveyDelayMs = 1200;
 /** How long a cluster may be without a leader before that is reported: the longest election timer. Milliseconds. */
 const electionWaitMs = 2000;
+/** Another survey needs this much more time than the first one took. Milliseconds. */
+const surveyMarginMs = 200;
 /** How often a slow disk is measured, and the pause between measurements that lets other I/O finish. */
 const syncAttempts = 3;
 const syncPauseMs = 200;
 
 /** Requests nothing that a node would deny and audit. */
 export async function collect(examiner: Examiner): Promise<Collected> {
+  const startedAt = performance.now();
   const first = await examiner.survey();
   // The responses of an outdated node may lack fields, and any node may pass a request on to it.
   const get: Examiner["get"] = first.reports.some(isOutdated) ? () => Promise.resolve(null) : examiner.get;
-  const surveyAfter = async (delayMs: number): Promise<Survey> => {
-    if (first.reports.length === 0) return first;
-    await sleep(Math.min(delayMs, Math.max(0, (examiner.deadline - performance.now()) / 2)));
+  const surveyMs = performance.now() - startedAt;
+  /** Keeps `last` if the deadline would cut a survey short, because all nodes would then seem to be down. */
+  const surveyAfter = async (delayMs: number, last: Survey): Promise<Survey> => {
+    const spareMs = examiner.deadline - performance.now() - surveyMs;
+    if (first.reports.length === 0 || spareMs < surveyMarginMs) return last;
+    await sleep(Math.min(delayMs, spareMs / 2));
     return examiner.survey();
   };
   const auth = first.reports.length === 0 ? null : await get(null, "GET /v1/auth");
   const isRoot = auth?.enabled !== true || auth.roles.includes("root");
   const [machines, second] = await Promise.all([
     machinesOf(first, { ...examiner, get }, isRoot),
-    surveyAfter(resurveyDelayMs),
+    surveyAfter(resurveyDelayMs, first),
   ]);
   // A busy node may miss one request, and an election ends soon.
   const isUnsettled =
     leaderOf(second.reports) === null ||
     assessHealth(second).view.unavailable_spaces.length > 0 ||
     second.reports.length < first.reports.length;
-  const { reports, silent } = isUnsettled ? await surveyAfter(electionWaitMs) : second;
+  const { reports, silent } = isUnsettled ? await surveyAfter(electionWaitMs, second) : second;
   const assessment = assessHealth({ reports, silent });
   const { leader } = assessment;
   const [spaces, backup, ca, join, listed] = await Promise.all([

@@ -26,6 +26,15 @@ const failureOfUnsentCode: Readonly<Record<string, Omit<FetchFailure, "sent">>> 
   FailedToOpenSocket: { cause: "connection_failed", reason: "no connection" },
 };
 
+/** The reasons for the codes of a host that is switched off or has no route. */
+const reasonOfNetworkCode: Readonly<Record<string, string>> = {
+  EHOSTUNREACH: "host unreachable",
+  EHOSTDOWN: "host unreachable",
+  ENETUNREACH: "network unreachable",
+  ENETDOWN: "network unreachable",
+  ETIMEDOUT: "connection timed out",
+};
+
 /** The codes for a rejected server certificate. The client verifies the certificate before it sends the request. */
 const certificateCode = /^(?:CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|ERR_TLS_CERT_|INVALID_|HOSTNAME_MISMATCH)/;
 
@@ -33,7 +42,7 @@ const certificateCode = /^(?:CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|ERR_TLS_C
 export function mayBeCertificate(error: unknown): boolean {
   if (!isError(error) || error.name === "AbortError" || error.name === "TimeoutError") return false;
   const code = codeOf(error);
-  return code === "FailedToOpenSocket" || failureOfUnsentCode[code] === undefined;
+  return code === "FailedToOpenSocket" || (failureOfUnsentCode[code] ?? reasonOfNetworkCode[code]) === undefined;
 }
 
 /** Whether the server has ended a TLS handshake with an alert about the client's certificate, or about its absence. */
@@ -48,6 +57,8 @@ export function classifyFetchFailure(error: unknown): FetchFailure {
     return { sent: "maybe", cause: "timeout", reason: "no response" };
   const unsent = failureOfUnsentCode[codeOf(error)];
   if (unsent !== undefined) return { sent: "no", ...unsent };
+  const reason = reasonOfNetworkCode[codeOf(error)];
+  if (reason !== undefined) return { sent: "maybe", cause: "connection_failed", reason };
   if (certificateCode.test(codeOf(error)))
     return { sent: "no", cause: "certificate", reason: `certificate refused: ${codeOf(error)}` };
   if (codeOf(error) === "ECONNRESET" || /ECONNRESET|reset by peer|closed/i.test(error.message))

@@ -191,14 +191,20 @@ test("the member list follows added, removed and foreign nodes", async () => {
   const nodes = new Map<string, { readonly node_id: number; readonly cluster_id: string }>();
   let listed = [1, 2];
   for (const id of [1, 2, 3]) nodes.set(`host${id}:5001`, { node_id: id, cluster_id: "ours" });
-  const members = new Members({ cluster_id: "ours", lineage: "ours" }, ["host1:5001"], (endpoints) => {
-    const servers = listed.map((id) => ({ id, service: `host${id}:5001` }));
-    const replies = endpoints.map((endpoint) => {
-      const report = nodes.has(endpoint) ? { ...nodes.get(endpoint), servers, commit_index: 1, removed: false } : null;
-      return { endpoint, report: report as NodeReport | null, reason: "", rejection: null };
-    });
-    return Promise.resolve(replies);
-  });
+  const members = new Members(
+    { cluster_id: "ours", lineage: "ours" },
+    () => ["host1:5001"],
+    (endpoints) => {
+      const servers = listed.map((id) => ({ id, service: `host${id}:5001` }));
+      const replies = endpoints.map((endpoint) => {
+        const report = nodes.has(endpoint)
+          ? { ...nodes.get(endpoint), servers, commit_index: 1, removed: false }
+          : null;
+        return { endpoint, report: report as NodeReport | null, reason: "", rejection: null };
+      });
+      return Promise.resolve(replies);
+    },
+  );
   const refreshed = (): Promise<string> => members.refresh().then(() => members.endpointsOf(null).join());
   expect(await refreshed()).toBe("host1:5001,host2:5001");
   listed = [1, 3];

@@ -23,6 +23,7 @@ export interface Connection extends Authentication {
 const membersAgeMsMax = 5000;
 const surveyTimeoutMs = 3000;
 const probeTimeoutMs = 1500;
+const slowReadMs = 500;
 /** Longer than the page waits for any response. Milliseconds. */
 const responseTimeoutMs = 35_000;
 
@@ -58,7 +59,8 @@ export class Forwarder {
       const rejection = silent.find((failure) => failure.rejection !== undefined)?.rejection;
       throw rejection ?? unreachable("open the dashboard", attemptsOf(silent)).with({ hint });
     }
-    const members = new Members(reports.find(({ lineage }) => lineage) ?? first, endpoints, (some) => {
+    const configured = (): readonly string[] => connection().endpoints;
+    const members = new Members(reports.find(({ lineage }) => lineage) ?? first, configured, (some) => {
       const deadline = systemPlatform.clock.now() + surveyTimeoutMs;
       // `members` needs the statuses of other clusters, to notice that one has replaced this cluster.
       return queryAll(new HttpClient({ ...connection(), clusterId: undefined, deadline }), some);
@@ -100,7 +102,10 @@ export class Forwarder {
     for (const endpoint of members.endpointsOf(id)) {
       // A write cannot be repeated elsewhere, so it goes only to a node that has just responded as a member.
       const probe = isWrite ? await this.ask(endpoint, requestOf("GET /livez", {}), probeTimeoutMs) : null;
-      const result = probe?.kind === "failed" ? probe : await this.ask(endpoint, request, responseTimeoutMs);
+      const result =
+        probe?.kind === "failed"
+          ? probe
+          : await (isWrite ? this.ask(endpoint, request, responseTimeoutMs) : this.read(endpoint, request));
       if (result.kind === "answered") return result.response;
       members.markFailed(endpoint);
       if (result.rejection?.code === "TLS_FAILED") refusal ??= result.rejection;
@@ -114,9 +119,27 @@ export class Forwarder {
     throw new ProaError("UNREACHABLE", id === null ? "No node responds" : `Node ${id} does not respond`, { attempts });
   }
 
-  private async ask(endpoint: string, request: HttpRequest, timeoutMs: number): Promise<Exchange> {
+  /** A slow read is given up if its node does not respond to a probe either, as on a host that was switched off. */
+  private async read(endpoint: string, request: HttpRequest): Promise<Exchange> {
+    const { clock } = systemPlatform;
+    const silence = new AbortController();
+    const cancel = clock.at(clock.now() + slowReadMs, () => {
+      this.ask(endpoint, requestOf("GET /livez", {}), probeTimeoutMs).then(
+        ({ kind }) => kind === "failed" && silence.abort(),
+        () => undefined, // the read reports unusable certificate files
+      );
+    });
+    return this.ask(endpoint, request, responseTimeoutMs, silence.signal).finally(cancel);
+  }
+
+  private async ask(
+    endpoint: string,
+    request: HttpRequest,
+    timeoutMs: number,
+    closing?: AbortSignal,
+  ): Promise<Exchange> {
     const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
-    const result = await exchange(endpoint, request, limits, this.connection());
+    const result = await exchange(endpoint, request, limits, { ...this.connection(), ...(closing && { closing }) });
     const cluster = result.kind === "answered" ? clusterReportIn(result.response.headers) : null;
     if (cluster === null || isSameCluster(cluster, this.members.cluster)) return result;
     return { kind: "failed", sent: "maybe", ...otherCluster };

@@ -19,7 +19,7 @@ export class Members {
   /** `configured` may include addresses that no member lists, such as those of a tunnel. */
   constructor(
     readonly cluster: ClusterIdentity,
-    private readonly configured: readonly string[],
+    private readonly configured: () => readonly string[],
     private readonly query: QueryStatus,
   ) {}
 
@@ -39,7 +39,7 @@ export class Members {
   }
 
   private async survey(): Promise<void> {
-    const known = [...new Set([...this.configured, ...this.listed])];
+    const known = [...new Set([...this.configured(), ...this.listed])];
     const replies = await this.query(known);
     const [newest] = replies
       .flatMap(({ report }) => (report !== null && this.isMember(report) ? [report] : []))
@@ -56,7 +56,7 @@ export class Members {
     if (newest === undefined) return;
     const isCurrent = ([endpoint, id]: readonly [string, number]): boolean =>
       newest.servers.some((server) => server.id === id) &&
-      [...this.configured, ...this.listed].includes(unpin(endpoint).endpoint);
+      [...this.configured(), ...this.listed].includes(unpin(endpoint).endpoint);
     this.ids = new Map([...this.ids].filter(isCurrent));
   }
 

@@ -24,7 +24,7 @@ import { describeCondition } from "../../../src/client/watch/wait_for.ts";
 import { unpin } from "../../../src/lib/pinned_endpoint.ts";
 import { isOtherCluster } from "../../../src/client/history_pin.ts";
 import { parseServerError } from "../../../src/client/http/server_error.ts";
-import type { HttpResponse } from "../../../src/client/http/exchange.ts";
+import type { Exchange, HttpResponse } from "../../../src/client/http/exchange.ts";
 
 export async function waitForLeader(_request: unknown, context: Context): Promise<void> {
   const found = await poll(context, "a leader", async (client, context) => {
@@ -39,8 +39,10 @@ export async function waitForLeader(_request: unknown, context: Context): Promis
 
 export async function waitUntilReady(_request: unknown, context: Context): Promise<void> {
   const found = await poll(context, "a node that is ready", async (client, context) => {
-    const results = await client.queryEach(endpointsOf(context), requestOf("GET /readyz", {}), readyTimeoutMs);
-    const ready = results.find((result) => result.kind === "answered" && result.response.status === 200);
+    const isReady = (result: Exchange): boolean => result.kind === "answered" && result.response.status === 200;
+    const request = requestOf("GET /readyz", {});
+    const results = await client.queryEach(endpointsOf(context), request, readyTimeoutMs, (some) => some.some(isReady));
+    const ready = results.find(isReady);
     if (ready !== undefined) return { done: { ready: true, endpoint: unpin(ready.endpoint).endpoint } };
     const attempts = results.map(({ endpoint, ...result }) =>
       attemptOf(
@@ -92,7 +94,12 @@ export async function waitForKey(typed: RequestOf<"wait key">, context: Context)
   };
   const deadline = context.globals.timeoutMs === null ? Infinity : context.deadline;
   const check: Check<{ revision: number; count: number }> = async (client, context) => {
-    const results = await client.queryEach(endpointsOf(context), requestOf("GET /livez", {}), readyTimeoutMs);
+    const results = await client.queryEach(
+      endpointsOf(context),
+      requestOf("GET /livez", {}),
+      readyTimeoutMs,
+      () => true,
+    );
     const attempts = results.flatMap((each) =>
       each.kind === "failed" && !each.rejection ? attemptOf(each.endpoint, each) : [],
     );

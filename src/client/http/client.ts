@@ -1,6 +1,6 @@
 /**
  * The HTTP client of one-shot commands, built on discovery.ts and retry.ts. Each round tries the configured endpoints in
- * order. A write goes only to a node that reports that it is ready.
+ * order, and the silent ones last. A write goes only to a node that reports that it is ready.
  */
 import { proa, ProaError } from "../../lib/errors.ts";
 import { withWaitedTime } from "../../lib/message_text.ts";
@@ -21,6 +21,7 @@ import { requestOf } from "../../api/build_request.ts";
 import { jsonBody } from "./response_fields.ts";
 import { type Platform, systemPlatform, randomHex } from "../../runtime/platform.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
+import { anySignal } from "../../lib/signals.ts";
 import { pause } from "../../lib/sleep.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
 import { isOtherCluster } from "../history_pin.ts";
@@ -65,6 +66,12 @@ export interface ClientRequest extends HttpRequest {
   readonly checksVersion?: boolean;
 }
 
+/** The outcome of a request to one of several endpoints. */
+export type Answer = Exchange & { readonly endpoint: string };
+
+/** Called once if some endpoints are still silent well after the first response. True gives them up. */
+export type IsEnough = (answers: readonly Answer[]) => boolean | Promise<boolean>;
+
 /** A request and what its attempts have shown so far. */
 interface RequestState {
   readonly request: ClientRequest;
@@ -81,6 +88,8 @@ interface RequestState {
 const readAttemptMs = 1000;
 /** The timeout of one readiness probe, in milliseconds; doubles with each round. */
 const probeAttemptMs = 500;
+/** How much longer than the first response the others may take before they count as late. Milliseconds. */
+const lateMsMin = 100;
 /** The maximum part of the timeout that is reserved for the response to travel back, in milliseconds. */
 const marginMsMax = 50;
 
@@ -167,15 +176,13 @@ export class HttpClient {
     endpoints: readonly string[],
     request: HttpRequest,
     attemptMs: number,
-  ): Promise<readonly (Exchange & { readonly endpoint: string })[]> {
-    let results: readonly (Exchange & { readonly endpoint: string })[] = [];
+    isEnough?: IsEnough,
+  ): Promise<readonly Answer[]> {
+    let results: readonly Answer[] = [];
     await this.network.search({
       attemptMs,
       round: async (limitMs) => {
-        const resolved = await this.resolve(endpoints);
-        results = await Promise.all(
-          resolved.map(async (endpoint) => ({ ...(await this.ask(endpoint, request, limitMs)), endpoint })),
-        );
+        results = await this.askEach(await this.resolve(endpoints), request, limitMs, isEnough);
         const isSlow = results.some((result) => result.kind === "failed" && result.cause === "timeout");
         const hasResponse = this.network.travelMs > 0 || results.some(({ kind }) => kind === "answered");
         return isSlow && !hasResponse ? null : results;
@@ -187,8 +194,40 @@ export class HttpClient {
     return results;
   }
 
+  private async askEach(
+    endpoints: readonly string[],
+    request: HttpRequest,
+    limitMs: number,
+    isEnough?: IsEnough,
+  ): Promise<readonly Answer[]> {
+    const { clock } = this.platform;
+    const startedAt = clock.now();
+    const givenUp = new AbortController();
+    const first = Promise.withResolvers<void>();
+    const answers: Answer[] = [];
+    const all = Promise.all(
+      endpoints.map(async (endpoint) => {
+        const answer = { ...(await this.ask(endpoint, request, limitMs, givenUp.signal)), endpoint };
+        answers.push(answer);
+        if (answer.kind === "answered") first.resolve();
+        return answer;
+      }),
+    );
+    if (isEnough === undefined) return all;
+    await Promise.race([first.promise, all]);
+    const lateMs = Math.min(lateMsMin + clock.now() - startedAt, this.remainingMs() / 4);
+    await pause(clock, lateMs, { until: Promise.allSettled([all]) });
+    if (answers.length < endpoints.length && (await isEnough([...answers]))) givenUp.abort();
+    return all;
+  }
+
   /** Sends one request to one endpoint. Waits longer than `headersTimeoutMs` if the network has been slow. */
-  async ask(endpoint: string, original: HttpRequest, headersTimeoutMs: number): Promise<Exchange> {
+  async ask(
+    endpoint: string,
+    original: HttpRequest,
+    headersTimeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<Exchange> {
     const { take } = original;
     const request: HttpRequest = {
       ...original,
@@ -207,7 +246,9 @@ export class HttpClient {
       headersTimeoutMs: Math.min(Math.max(headersTimeoutMs, this.network.travelMs), totalTimeoutMs),
       totalTimeoutMs,
     };
-    const result = await exchange(endpoint, request, limits, this.options);
+    const { signal: closing, unlink } = anySignal(this.options.closing, signal);
+    const result = await exchange(endpoint, request, limits, { ...this.options, closing }).finally(unlink);
+    if (result.kind === "failed" && result.cause === "timeout") this.options.clusters?.onSilent(endpoint);
     if (result.kind === "answered") this.recordCluster(endpoint, result.response.headers);
     if (result.kind === "answered" && result.response.status < 500)
       this.network.measure(this.platform.clock.now() - startedAt);
@@ -271,20 +312,31 @@ export class HttpClient {
     const endpoints = await this.resolve();
     if (endpoints.length === 1) return;
     const limitMs = Math.min(probeAttemptMs, this.remainingMs() / 4);
-    let resolve = (): void => undefined;
-    const isSettled = new Promise<void>((settle) => (resolve = settle));
+    const { clock } = this.platform;
+    const startedAt = clock.now();
+    const majority = Promise.withResolvers<void>();
+    const pending = new Set(endpoints);
     const probes = endpoints.map(async (endpoint) => {
-      await this.ask(endpoint, requestOf("GET /livez", {}), probeAttemptMs);
-      if (clusters.hasMajority) resolve();
+      await this.ask(endpoint, requestOf("GET /livez", {}), probeAttemptMs).finally(() => pending.delete(endpoint));
+      if (clusters.hasMajority) majority.resolve();
     });
-    await pause(this.platform.clock, limitMs, { until: Promise.race([isSettled, Promise.allSettled(probes)]) });
+    await pause(clock, limitMs, { until: Promise.race([majority.promise, Promise.allSettled(probes)]) });
+    // The first endpoint keeps its place unless it is late, because the request would wait much longer for a silent host.
+    for (const [at, endpoint] of endpoints.entries()) {
+      const lateAt = startedAt + Math.min(limitMs, lateMsMin + this.network.travelMs);
+      if (pending.has(endpoint) && clock.now() < lateAt)
+        await pause(clock, lateAt - clock.now(), { until: Promise.allSettled([probes[at]]) });
+      if (pending.has(endpoint)) clusters.onSilent(endpoint);
+      else if (clusters.hasResponded(endpoint)) break;
+    }
     clusters.hasSurveyed = true;
   }
 
   private async round(state: RequestState, discovery: Discovery, attemptMs: number): Promise<HttpResponse | null> {
     const { clusters } = this.options;
     const startedAt = this.platform.clock.now();
-    discovery.onResolved(await this.resolve());
+    const resolved = await this.resolve();
+    discovery.onResolved(clusters?.inOrderOfUse(resolved) ?? resolved);
     const response = await this.tryEndpoints(state, discovery, attemptMs);
     if (response !== null) clusters?.onServed();
     else if (clusters?.onFailed({ startedAt, now: this.platform.clock.now() }) === true)

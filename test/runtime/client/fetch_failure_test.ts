@@ -18,12 +18,7 @@ const cases: readonly (readonly [name: string, error: unknown, sent: "no" | "may
   ["Bun: connection refused", bunError("ECONNREFUSED"), "no", "connection refused"],
   ["Bun: no such host", bunError("ENOTFOUND"), "no", "host not found"],
   ["Bun: connection reset", bunError("ECONNRESET"), "maybe", "connection lost"],
-  [
-    "Bun: route lost, perhaps after sending",
-    bunError("EHOSTUNREACH"),
-    "maybe",
-    "connection failed: EHOSTUNREACH: Unable to connect",
-  ],
+  ["Bun: route lost, perhaps after sending", bunError("EHOSTUNREACH"), "maybe", "host unreachable"],
   ["Deno: connection refused", nodeError("ECONNREFUSED", "connect ECONNREFUSED ::1:1"), "no", "connection refused"],
   ["Deno: no such host", nodeError("ENOTFOUND", "getaddrinfo ENOTFOUND h"), "no", "host not found"],
   ["Deno: connection closed", nodeError("ECONNRESET", "socket hang up"), "maybe", "connection lost"],
