@@ -3,6 +3,8 @@ import type { Edit, Mutant } from "./mutant.ts";
 
 const expired = "src/service/access/expired_certificates.ts";
 const expiryTests = "test/service/expired_certificates_test.ts";
+const router = "src/client/rpc/router.ts";
+const changeTests = "test/client/changed_context_test.ts";
 
 function mutant(name: string, edit: Edit, file: string, title: string): Mutant {
   return { name: `expiry: ${name}`, edits: [edit], scenario: { file, title } };
@@ -36,5 +38,31 @@ export const expiryMutants: readonly Mutant[] = [
     { file: expired, find: "this.exempt.add(certificate);", replace: "void certificate;" },
     expiryTests,
     "its old certificate with users",
+  ),
+  mutant(
+    "a client keeps the connection of its old certificate",
+    { file: router, find: "if (old.newerMaterial() === null) continue;", replace: "if (old.isOpen) continue;" },
+    changeTests,
+    "outlast several certificates",
+  ),
+  mutant(
+    "a move ends the requests in flight",
+    {
+      file: "src/client/rpc/connection.ts",
+      find: "if (this.calls.size === 0) this.onDrained();",
+      replace: "this.onDrained();",
+    },
+    changeTests,
+    "outlast several certificates",
+  ),
+  mutant(
+    "a client keeps the first endpoints of its context",
+    {
+      file: router,
+      find: "endpoints !== null && endpoints.join() !== this.configured.join()",
+      replace: "endpoints === this.configured && endpoints !== null",
+    },
+    changeTests,
+    "the replacement of all hosts",
   ),
 ];

@@ -179,7 +179,7 @@ export class Client {
     this.updater = new Updater(this, platform, this.timeoutMs, this.closing.signal, this.router);
     this.root = new View({ store: this, updater: this.updater, clock, closing: this.closing.signal }, "", textCodec);
     this.firstCallKeeper = keeper ?? null;
-    const unsubscribe = keeper?.subscribe(() => undefined);
+    const unsubscribe = keeper?.subscribe(() => this.router.onContextChange(keeper.endpoints));
     if (unsubscribe !== undefined) onAbort(this.closing.signal, unsubscribe);
     hideFields(this, ["lease", "admin"]);
   }

@@ -1,6 +1,7 @@
 /** Gives the ports of a virtual cluster the handshake of an operator's CA, whose certificates the test issues. */
 import { Client } from "../../src/client/client.ts";
-import type { ConnectOptions } from "../../src/client/options.ts";
+import type { ConnectOptions } from "../../src/client/calls.ts";
+import type { ContextKeeper } from "../../src/client/context/keeper.ts";
 import type { ClientMaterial } from "../../src/net/tls/credentials.ts";
 import { SimCryptography } from "../../src/sim/whole/certificates/cryptography.ts";
 import type { Scene, VirtualNode } from "./virtual_cluster.ts";
@@ -27,11 +28,11 @@ export async function virtualTls({ world, cluster }: Scene) {
       return { ca: ca.cert, cert, key };
     },
     /** A client whose certificate files contain what `material` returns. */
-    connect(material: () => ClientMaterial, options: ConnectOptions = {}): Client {
+    connect(material: () => ClientMaterial, options: ConnectOptions = {}, keeper?: ContextKeeper): Client {
       const security = { materialFor: material, explain: () => Promise.resolve(null) };
       const endpoints = cluster.nodes.map(({ endpoint }) => endpoint);
       const { platform } = world.newClient(`client ${world.clients.length}`);
-      const authentication = { security, authorization: null, clusterId: undefined };
+      const authentication = { security, authorization: null, clusterId: undefined, keeper };
       return new Client({ endpoints, timeoutMs: 20_000, ...options }, platform, undefined, authentication);
     },
   };

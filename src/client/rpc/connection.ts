@@ -116,6 +116,10 @@ export class RpcConnection {
   private silentSince = Infinity;
   /** How long the socket took to open. Milliseconds. */
   private handshakeMs = 0;
+  /** What the socket has presented; null without TLS. */
+  private presented: ClientMaterial | null = null;
+  /** Set once the owner sends no more requests. */
+  private onDrained: (() => void) | null = null;
   private closed = false;
 
   constructor(options: RpcConnectionOptions) {
@@ -135,6 +139,26 @@ export class RpcConnection {
   /** The number of requests that await a response. */
   get inFlight(): number {
     return this.calls.size;
+  }
+
+  /** The content of the certificate files, if they have changed since the socket was opened; otherwise null. Reads the files. */
+  newerMaterial(): ClientMaterial | null {
+    const { presented } = this;
+    if (presented === null || this.socket === null) return null;
+    const { endpoint, security = plainHttp } = this.options;
+    const material = security.materialFor(endpoint);
+    if (material instanceof Promise) return null; // the next call knows
+    return material?.cert === presented.cert && material?.key === presented.key ? null : material;
+  }
+
+  /** Closes the connection once its requests have ended, and then calls `onClosed`. */
+  retire(onClosed: () => void): void {
+    this.onDrained = () => {
+      this.onDrained = null;
+      this.close();
+      onClosed();
+    };
+    if (this.calls.size === 0) this.onDrained();
   }
 
   /**
@@ -244,6 +268,7 @@ export class RpcConnection {
     });
     socket.binaryType = "arraybuffer";
     this.socket = socket;
+    this.presented = tls;
     this.cancelConnectTimer = timers.at(timers.now() + connectTimeoutMs, () => {
       if (this.socket === socket)
         this.disconnect({ cause: "timeout", reason: `no connection within ${connectTimeoutMs} ms` });
@@ -326,6 +351,7 @@ export class RpcConnection {
     if (!this.calls.delete(call.requestId)) return; // another call's callback closed the connection
     this.deadlines.delete(call);
     call.done(outcome);
+    if (this.calls.size === 0) this.onDrained?.();
   }
 
   private newRequestId(): number {

@@ -1,6 +1,7 @@
 /**
  * Chooses the RPC connection of a client: to the leader if it is reachable, otherwise to a node that knows a leader. Each
- * round of discovery asks all known endpoints for their status in parallel.
+ * round of discovery asks all known endpoints for their status in parallel. A new certificate gets a new connection, which
+ * opens while the old one still serves.
  */
 import { type ErrorCode, ProaError, asProaError } from "../../lib/errors.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
@@ -18,6 +19,7 @@ import type { Platform } from "../../runtime/platform.ts";
 import { type History, historyOf } from "../history_pin.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import { unpin } from "../../lib/pinned_endpoint.ts";
+import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { pause } from "../../lib/sleep.ts";
 import type { AnnouncementListener } from "../context/announcement.ts";
 import { hasHostNames, resolveEndpoints } from "../host_names.ts";
@@ -44,7 +46,7 @@ export interface EndpointRouterOptions {
   readonly onConnectionChange?: ((error: ProaError | null) => void) | undefined;
 }
 
-/** How often a client that calls only over HTTP asks for the list of nodes, and how long that may delay a call. Milliseconds. */
+/** How often a client that is in use asks for the list of nodes, and how long that may delay a call over HTTP. Milliseconds. */
 const learningIntervalMs = 60_000;
 const learningTimeoutMs = 500;
 
@@ -78,6 +80,11 @@ const outageMsMin = 3000;
 /** How long other nodes are preferred to a node that had no memory for a watch. Milliseconds. */
 const avoidedMs = 10_000;
 
+/** How often a client that is in use reads its certificate files. Milliseconds. */
+const reloadIntervalMs = 500;
+/** The longest pause before a certificate that the nodes have refused is tried again. Milliseconds. */
+const refusedPauseMsMax = 60_000;
+
 const statusRequest = {
   kind: "status",
   consistency: "stale",
@@ -97,10 +104,18 @@ interface Candidate extends Route {
 export class EndpointRouter {
   readonly discovery: Discovery;
   private readonly options: EndpointRouterOptions;
+  private configured: readonly string[];
+  /** Replaced connections whose requests have not ended yet. */
+  private readonly retired = new Set<RpcConnection>();
   private readonly connections = new Map<string, RpcConnection>();
   /** The latest status of each endpoint. It lists the addresses of the other nodes. */
   private readonly learned = new Map<string, NodeReport>();
   private nextLearningAt = 0;
+  private nextReloadAt = 0;
+  /** When the current route's list of nodes was last requested. */
+  private listedAt = 0;
+  /** The latest attempt to move to new certificate files, and the pause that follows it if it fails. */
+  private move: { readonly material: ClientMaterial; readonly at: number; readonly pauseMs: number } | null = null;
   private current: Candidate | null = null;
   private candidates: Candidate[] = [];
   /** Ends the wait of the current round. */
@@ -109,6 +124,7 @@ export class EndpointRouter {
   /** When each endpoint last refused a watch. */
   private readonly fullAt = new Map<string, number>();
   private searching = false;
+  private searchEnded = Promise.resolve();
   /** The connections of the current search's status requests. */
   private readonly probes = new Set<RpcConnection>();
   private lastAppliedIndex = 0;
@@ -120,6 +136,7 @@ export class EndpointRouter {
 
   constructor(options: EndpointRouterOptions) {
     this.options = options;
+    this.configured = options.endpoints;
     this.discovery = new Discovery(options.endpoints, options.clock, options.closing);
   }
 
@@ -128,11 +145,53 @@ export class EndpointRouter {
     // The connection would reopen by itself, but the address may lead to another cluster by now.
     if (this.current?.connection.isOpen === false) this.current = null;
     if (this.current !== null) {
-      waiter.onRoute(this.current);
+      const route = this.current;
+      waiter.onRoute(route);
+      if (this.options.clock.now() >= this.nextReloadAt) this.keepCurrent(route);
       return;
     }
     this.waiters.add(waiter);
     if (!this.searching) void this.search();
+  }
+
+  /**
+   * Takes over a change of the saved context. `endpoints` is null if the client has its own. Resolves when new requests use the
+   * new certificate, or after a short time.
+   */
+  async onContextChange(endpoints: readonly string[] | null): Promise<void> {
+    const { clock, clusters, closing } = this.options;
+    const hasLeft = (endpoint: string): boolean =>
+      this.configured.includes(endpoint) && endpoints?.includes(endpoint) === false;
+    const isRouteGone = this.current !== null && hasLeft(unpin(this.current.endpoint).endpoint);
+    if (endpoints !== null && endpoints.join() !== this.configured.join()) {
+      this.configured = endpoints;
+      this.discovery.onResolved(endpoints);
+      clusters.onEndpoints(endpoints);
+    }
+    const moved = this.searchEnded.then(() => {
+      const connection = this.current?.connection;
+      if (connection?.isOpen === true && (isRouteGone || connection.newerMaterial() !== null) && !this.searching)
+        void this.search(roundTimeoutMs.longest);
+      return this.searchEnded;
+    });
+    await pause(clock, patienceMs, { until: moved, closing });
+  }
+
+  /** Notices certificate files that any program has replaced, and members that have changed under the same leader. */
+  private keepCurrent({ endpoint, connection }: Route): void {
+    const now = this.options.clock.now();
+    this.nextReloadAt = now + reloadIntervalMs;
+    if (this.searching || this.closed) return;
+    const material = connection.newerMaterial();
+    const last =
+      material?.cert === this.move?.material.cert && material?.key === this.move?.material.key ? this.move : null;
+    if (material !== null && (last === null || now >= last.at + last.pauseMs)) {
+      this.move = { material, at: now, pauseMs: Math.min(refusedPauseMsMax, 2 * (last?.pauseMs ?? reloadIntervalMs)) };
+      void this.search(roundTimeoutMs.longest);
+    } else if (now >= this.listedAt + learningIntervalMs) {
+      this.listedAt = now;
+      connection.request(statusRequest, (outcome) => void this.parseProbe(endpoint, outcome));
+    }
   }
 
   /** The endpoint of the current route, if there is one. */
@@ -142,7 +201,7 @@ export class EndpointRouter {
 
   /** Every node that the client knows: the configured endpoints, and then the addresses that their cluster lists. */
   get endpoints(): readonly string[] {
-    return [...new Set([...this.options.endpoints, ...this.listedEndpoints()])];
+    return [...new Set([...this.configured, ...this.listedEndpoints()])];
   }
 
   /** Learns the other nodes from a node that has served a call over HTTP, unless the router's own connection lists them. */
@@ -205,13 +264,15 @@ export class EndpointRouter {
   close(): void {
     this.closed = true;
     this.waiters.clear();
-    for (const connection of this.connections.values()) connection.close();
+    for (const connection of [...this.connections.values(), ...this.retired]) connection.close();
     this.closeProbes();
   }
 
   /** Searches until a node is found, no request waits any more, or every endpoint rejects this client. */
-  private async search(): Promise<void> {
+  private async search(firstRoundMs = roundTimeoutMs.first): Promise<void> {
     this.searching = true;
+    const ended = Promise.withResolvers<void>();
+    this.searchEnded = ended.promise;
     const { clock, clusters } = this.options;
     const { failures } = this.discovery;
     // Earlier verdicts may be outdated. Until an endpoint responds in this search, it counts as silent.
@@ -219,7 +280,7 @@ export class EndpointRouter {
       if (failure !== leaderUnknown && failure !== upgradeFailed)
         failures.set(endpoint, { cause: failure.cause, reason: failure.reason, isTimeout: true });
     const found = await this.discovery.search({
-      attemptMs: roundTimeoutMs.first,
+      attemptMs: firstRoundMs,
       round: async (attemptMs) => {
         const startedAt = clock.now();
         const survey = () => this.survey(Math.min(attemptMs, roundTimeoutMs.longest)).catch(asProaError);
@@ -237,6 +298,7 @@ export class EndpointRouter {
     } else if (found !== null && !this.closed) this.adopt(found);
     this.closeProbes();
     this.searching = false;
+    ended.resolve();
     this.release();
   }
 
@@ -262,8 +324,14 @@ export class EndpointRouter {
     });
   }
 
-  /** Keeps the probe's connection for requests, which saves a handshake, unless a connection is open already. */
+  /** Keeps the probe's connection for requests, which saves a handshake, unless a current connection is open already. */
   private adopt(found: Candidate): void {
+    for (const [endpoint, old] of this.connections) {
+      if (old.newerMaterial() === null) continue;
+      this.connections.delete(endpoint);
+      this.retired.add(old);
+      old.retire(() => this.retired.delete(old));
+    }
     let connection = this.connections.get(found.endpoint);
     if (connection?.isOpen !== true) {
       connection?.close();
@@ -272,6 +340,7 @@ export class EndpointRouter {
       this.connections.set(found.endpoint, connection);
     }
     this.current = { ...found, connection };
+    this.listedAt = this.options.clock.now();
     this.options.clusters.onServed();
     this.report(null);
     this.outage = null;
@@ -299,8 +368,11 @@ export class EndpointRouter {
 
   /** One round. Returns the best node, or the error with which the cluster rejects this client. */
   private async survey(waitMs: number): Promise<Candidate | ProaError | null> {
-    const { endpoints, platform } = this.options;
-    if (hasHostNames(endpoints, platform)) this.discovery.onResolved(await resolveEndpoints(endpoints, this.options));
+    const { configured } = this;
+    if (hasHostNames(configured, this.options.platform)) {
+      const resolved = await resolveEndpoints(configured, this.options);
+      if (configured === this.configured) this.discovery.onResolved(resolved);
+    }
     const probed = this.knownEndpoints();
     if (this.candidates.length === 0) await this.probeAll(probed, waitMs);
     if (this.best()?.report.role !== "leader") {
@@ -321,11 +393,11 @@ export class EndpointRouter {
 
   /** The other addresses that the cluster lists. A client must not bypass a reverse proxy. */
   private listedEndpoints(): readonly string[] {
-    const { endpoints, clusters } = this.options;
+    const { clusters } = this.options;
     const listed = [...this.learned].flatMap(([endpoint, report]) =>
       endpoint.includes("/") || !clusters.isChosen(report) ? [] : report.servers.map(({ service }) => service),
     );
-    return listed.filter((service) => !endpoints.includes(service));
+    return listed.filter((service) => !this.configured.includes(service));
   }
 
   /** The leader of the newest term, otherwise a node that knows that leader. Drops the nodes of other clusters. */
