@@ -121,3 +121,24 @@ test.each(["without users", "with users"])("a node forwards across the expiry of
     expect(watch.hasEnded).toBe(false);
   }),
 );
+
+test("a node replaces its forwarding connections without failing a request", () =>
+  inVirtualTime({ writeMs: 100 }, async (scene) => {
+    const { follower, leader } = scene;
+    const tls = await virtualTls(scene);
+    const put = async () => (await fetch(`${follower.url}/v1/kv/k`, { method: "PUT", body: "v" })).status;
+    const { router } = follower.service.context;
+    await put();
+    const inFlight = put();
+    await until(() => !router.isIdle);
+    router.reconnect();
+    expect([await put(), await inFlight]).toEqual([200, 200]);
+    await until(
+      () =>
+        tls
+          .processOf(follower)
+          .connections.values()
+          .filter(({ client }) => client.peer?.process === tls.processOf(leader))
+          .toArray().length === 1,
+    );
+  }));

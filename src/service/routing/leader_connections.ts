@@ -31,6 +31,11 @@ const keptBytesMin = 2 * 1024 * 1024;
 /** How long the diagnosis of a failed TLS connection may take, and how long its result is used. Milliseconds. */
 const diagnosisMs = 1000;
 
+/** How often the certificate of this node is compared with those that its connections have presented. Milliseconds. */
+const reloadIntervalMs = 50;
+/** How long the requests on a replaced connection may still take. Milliseconds. */
+const retiredMsMax = 2000;
+
 /** Lets a forwarding connection use the descriptors reserved for peers. It grants no permission. */
 export const peerHeader = "x-proa-peer";
 
@@ -63,6 +68,9 @@ export class LeaderConnections {
   private readonly connections = new Map<string, RpcConnection>();
   /** Connections to nodes that are too distant for {@link promptConnectMs}, by endpoint. Used only while they are open. */
   private readonly slowConnections = new Map<string, RpcConnection>();
+  /** Replaced connections whose requests have not ended yet, with their endpoints. */
+  private readonly retired = new Map<RpcConnection, string>();
+  private nextReloadAt = 0;
   /** The latest diagnosis of each endpoint. */
   private readonly diagnoses = new Map<string, Diagnosis>();
   /** The connections that have carried a message above {@link keptBytesMax}. */
@@ -117,6 +125,25 @@ export class LeaderConnections {
       connection.disconnect({ reason: "the leader has changed", isAbandoned: true });
   }
 
+  /** The next requests get new connections, for which both ends verify the certificates again. Those in flight may finish. */
+  replace(isOutdated: (connection: RpcConnection) => boolean = () => true): void {
+    const { clock, retired } = this;
+    for (const pool of [this.connections, this.slowConnections]) {
+      for (const [endpoint, connection] of pool) {
+        if (!isOutdated(connection)) continue;
+        pool.delete(endpoint);
+        retired.set(connection, endpoint);
+        const abandon = (): void => connection.disconnect({ reason: "it was replaced", isAbandoned: true });
+        const cancel = clock.at(clock.now() + retiredMsMax, abandon);
+        connection.retire(() => {
+          cancel();
+          retired.delete(connection);
+          this.enlarged.delete(connection);
+        });
+      }
+    }
+  }
+
   /** Ends the requests to a node that has not responded to a ping. */
   dropSilent(id: NodeId): void {
     for (const connection of this.connectionsTo(id)) connection.disconnect(noResponse);
@@ -124,10 +151,16 @@ export class LeaderConnections {
 
   close(): void {
     this.closed = true;
-    for (const connection of [...this.connections.values(), ...this.slowConnections.values()]) connection.close();
+    for (const connection of [...this.connections.values(), ...this.slowConnections.values(), ...this.retired.keys()])
+      connection.close();
   }
 
   private send(endpoint: string, request: Omit<RpcRequest, "requestId">, done: (outcome: RpcOutcome) => void): void {
+    // The other node closes a connection when the CA of its certificate ends.
+    if (this.security !== plainHttp && this.clock.now() >= this.nextReloadAt) {
+      this.nextReloadAt = this.clock.now() + reloadIntervalMs;
+      this.replace((connection) => connection.newerMaterial() !== null);
+    }
     const connection = this.connection(this.connections, endpoint, promptConnectMs);
     const distant = this.slowConnections.get(endpoint);
     if (connection.isOpen) {
@@ -191,7 +224,9 @@ export class LeaderConnections {
   }
 
   private connectionsTo(id: NodeId): readonly RpcConnection[] {
-    return [this.connections, this.slowConnections].flatMap((pool) => pool.get(this.endpointOf(id)) ?? []);
+    const endpoint = this.endpointOf(id);
+    const retired = this.retired.keys().filter((connection) => this.retired.get(connection) === endpoint);
+    return [...[this.connections, this.slowConnections].flatMap((pool) => pool.get(endpoint) ?? []), ...retired];
   }
 
   private endpointOf(id: NodeId): string {
