@@ -96,15 +96,22 @@ export class ClusterEvents {
 
   private async followSource(source: Source): Promise<void> {
     for (source.isFollowed = true; !this.isStopped; await sleep(retryMs)) {
+      const presented = await this.certificateFor(source);
       const failure = await this.request(source, {});
       if (failure?.noSpace !== undefined) {
         if (!source.isLost) this.problem = failure.noSpace;
         return;
       }
+      // A node ends the stream of a certificate that has expired, or whose CA has ended. The next one resumes it.
+      if (presented !== (await this.certificateFor(source))) continue;
       this.reportLoss(source, failure?.text ?? "has stopped");
       const areAllLost = this.sources.values().every(({ isLost }) => isLost);
       if (areAllLost && isOtherCluster(failure?.rejection)) this.problem = failure.rejection;
     }
+  }
+
+  private async certificateFor({ service }: Source): Promise<string | undefined> {
+    return (await this.context.authentication.security.materialFor(service))?.cert;
   }
 
   private reportLoss(source: Source, text: string): void {

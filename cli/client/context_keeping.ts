@@ -1,5 +1,6 @@
 /** Runs the keeper of a command's saved context, from before the first request until the command has ended. */
 import type { Context } from "../context.ts";
+import { followEndpoints } from "./endpoints.ts";
 import { warn } from "../output/output.ts";
 import type { Authentication } from "../../src/client/credentials.ts";
 
@@ -8,6 +9,7 @@ export async function keepContext(given: Authentication, { globals, env, output 
   if (globals.kept === undefined) return given;
   const { withKeeper } = await import("../../src/client/context/files.ts");
   const kept = withKeeper(given, globals.kept, { env, trace: (line) => output.trace(line) });
+  if (kept.keeper !== undefined) followEndpoints(globals, kept.keeper);
   kept.keeper?.subscribe(() => undefined); // any command may turn out to run for long
   return kept;
 }

@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import type { Context, Environment } from "../context.ts";
 import type { GlobalInput } from "../parser/global_options.ts";
-import { endpointsOf } from "../client/endpoints.ts";
+import { endpointsOf, followedEndpoints } from "../client/endpoints.ts";
 import { hasSecureScheme } from "../../src/api/endpoints.ts";
 import { checksumsOf, type Parent, parentVariable } from "../../src/client/parent_command.ts";
 
@@ -27,6 +27,7 @@ export function jobVariables(typed: GlobalInput, context: Context, shell: Enviro
     context: globals.context ?? null,
     usesConnectionVariable: globals.connection !== undefined,
     endpoints: endpointsOf(context),
+    ...(followedEndpoints(context) !== null && { followsContext: true }),
     spaceFlag: globals.space === null ? null : (spaceFlags.find((name) => typed[name] !== undefined) ?? null),
     checksums: checksumsOf(shell),
   };

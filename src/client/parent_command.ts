@@ -31,6 +31,8 @@ export interface Parent {
   readonly usesConnectionVariable: boolean;
   /** The endpoints that the parent uses, whatever has selected them. */
   readonly endpoints: readonly string[];
+  /** Set if the parent follows the endpoints of its context, so that those in its flags and variables may be outdated. */
+  readonly followsContext?: true;
   /** The flag that has selected the space, if any. */
   readonly spaceFlag: "space" | "context" | null;
   /** From {@link checksumsOf}. A variable with another value was set by the job. */
@@ -64,9 +66,14 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
     throw ambiguity("space", "PROA_SPACE names another", parent);
   };
 
+  const present = parent.followsContext && readContexts(env).contexts.get(parent.context ?? "")?.endpoints;
+  const isListed = (flags.endpoints ?? valueOf("PROA_ENDPOINTS")) !== undefined;
+  const followed = isListed && (own.endpoints ?? setByJob("PROA_ENDPOINTS")) === undefined ? present : undefined;
+
   const context = own.context ?? setByJob("PROA_CONTEXT");
   // A wrapper such as `proa --context prod` starts both commands, and then only the parent has --space.
-  if (context !== undefined && context === flags.context) return withSpace(own);
+  if (context !== undefined && context === flags.context)
+    return withSpace(followed === undefined ? own : { ...own, endpoints: followed });
   if (context !== undefined) {
     const spaceOfJob = (): string =>
       valueOf("PROA_SPACE") ?? readContexts(env).contexts.get(context)?.space ?? "default";
@@ -75,7 +82,7 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
     return own;
   }
   if (setByJob("PROA_CONNECTION") !== undefined) return own;
-  const isOfParent = (endpoint: string): boolean => listsEndpoint(parent.endpoints, endpoint);
+  const isOfParent = (endpoint: string): boolean => listsEndpoint([...parent.endpoints, ...(present ?? [])], endpoint);
   const listed = valueOf("PROA_ENDPOINTS") === undefined ? undefined : splitEndpoints(env["PROA_ENDPOINTS"] ?? "");
   const endpoints = own.endpoints ?? (setByJob("PROA_ENDPOINTS") === undefined ? undefined : listed);
   if (endpoints?.every(isOfParent) === false) {
@@ -105,7 +112,7 @@ export function withParentTarget(own: Target, env: Variables, isInSpace = true):
   return withSpace({
     ...own,
     context: hasChanged ? parent.context : flags.context,
-    endpoints: endpoints === undefined ? flags.endpoints : own.endpoints,
+    endpoints: followed ?? (endpoints === undefined ? flags.endpoints : own.endpoints),
     ca: own.ca ?? (setByJob("PROA_CA") === undefined ? flags.ca : undefined),
     clusterId: own.clusterId ?? flags.clusterId,
   });

@@ -1,6 +1,9 @@
 /** Which flags a job takes from the command that has started it. */
 import { expect, test } from "bun:test";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { checksumsOf, type Parent, withParentTarget } from "../../src/client/parent_command.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const staging: Omit<Parent, "checksums"> = {
   flags: { context: "ops", endpoints: ["a:1"], ca: "/ca.crt", clusterId: "aaaaaa", space: "staging" },
@@ -48,3 +51,19 @@ test("a job that could mean either of two places is refused", () => {
   const agreeing = { PROA_SPACE: "staging", PROA_CONTEXT: "ops", PROA_ENDPOINTS: "a:1,b:1" };
   expect(withParentTarget({}, jobOf(agreeing))).toEqual(staging.flags);
 });
+
+test("a job gets the present endpoints of a context that its parent follows", () =>
+  inTempDirectory(async (directory) => {
+    const contexts = { ops: { endpoints: ["b:1", "c:1"] } };
+    mkdirSync(join(directory, "proa"));
+    writeFileSync(join(directory, "proa/contexts.json"), JSON.stringify({ version: 1, current: "ops", contexts }));
+    const following = { ...staging, followsContext: true };
+    const { endpoints: _, ...flags } = staging.flags;
+    const home = { XDG_CONFIG_HOME: directory };
+    const jobs = [jobOf(home, following), jobOf({ ...home, PROA_ENDPOINTS: "a:1" }, { ...following, flags })];
+    for (const job of jobs) {
+      for (const own of [{}, { context: "ops" }]) expect(withParentTarget(own, job).endpoints).toEqual(["b:1", "c:1"]);
+      expect(withParentTarget({ endpoints: ["c:1"] }, job)).toMatchObject({ endpoints: ["c:1"], space: "staging" });
+    }
+    expect(withParentTarget({}, jobOf(home)).endpoints).toEqual(["a:1"]);
+  }));

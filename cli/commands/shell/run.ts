@@ -28,6 +28,7 @@ import { resolveGlobals } from "../../parser/global_options.ts";
 export async function shell(_request: unknown, context: Context): Promise<void> {
   const { runtime, globals, output } = context;
   const env = environmentOf(context);
+  const currentEnv = (): NodeJS.ProcessEnv => ({ ...env, PROA_ENDPOINTS: endpointsOf(context).join(",") });
   const isCurrent = globals.context !== undefined && globals.isContextTyped !== true && !context.env["PROA_CONTEXT"];
   // The current context applies to the endpoints of a line only if they belong to its cluster.
   const envForEndpoints = isCurrent ? await environmentForOthers(context) : env;
@@ -36,7 +37,7 @@ export async function shell(_request: unknown, context: Context): Promise<void> 
     env,
     async envOf(words: readonly string[]): Promise<NodeJS.ProcessEnv> {
       const endpoints = isCurrent ? endpointsIn(words) : null;
-      return endpoints === null || (await isSelectedCluster(endpoints, context)) ? env : envForEndpoints;
+      return endpoints === null || (await isSelectedCluster(endpoints, context)) ? currentEnv() : envForEndpoints;
     },
     flagsOf: (words: readonly string[]) => clusterFlagOf(words, context),
     check: (words: readonly string[]) => rejectOtherCluster(globals.context, resolveAliases(words, commands)),
@@ -58,7 +59,7 @@ export async function shell(_request: unknown, context: Context): Promise<void> 
   const cluster = globals.context === undefined ? endpointsOf(context).join(",") : `context ${globals.context}`;
   output.note(`${cluster}, space ${globals.space ?? "default"}. Type help for commands, quit to leave.`);
   const lookup: ClusterLookup = (kind, prefix, line) => {
-    const variables = line.options.has("endpoints") ? envForEndpoints : env;
+    const variables = line.options.has("endpoints") ? envForEndpoints : currentEnv();
     return clusterLookup({ ...context, env: variables }, promptTimeoutMs)(kind, prefix, line);
   };
   const prompt = new Prompt({ ...session, commands, directory: null, historyFile: historyFileOf(context), lookup });

@@ -14,6 +14,8 @@ import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 import { readContexts, type SavedContext } from "../../../src/client/contexts.ts";
 import { authorizationOf } from "../../../src/client/credentials.ts";
 import { type ProaError, unlessFailed } from "../../../src/lib/errors.ts";
+import { listsEndpoint } from "../../../src/api/endpoints.ts";
+import { followedEndpoints } from "../../client/endpoints.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import type { Flag } from "../../../src/lib/connected_command.ts";
 
@@ -74,13 +76,11 @@ function problemText(problem: ProaError | null, { globals: { context } }: Contex
 }
 
 /**
- * Returns `first` with the certificates and the password or token that its context has now. Flags and variables keep
- * their precedence. The credentials of a context that has moved to other endpoints are not used.
+ * Returns `first` with the endpoints, the certificates and the password or token that its context has now. Flags and variables keep
+ * their precedence. The credentials of a context that has moved to another cluster are not used.
  */
-function followContext(
-  first: Connection,
-  { globals: { context: name, tls }, env, authentication }: Context,
-): () => Connection {
+function followContext(first: Connection, { globals, env, authentication }: Context): () => Connection {
+  const { context: name, tls } = globals;
   const read = (): SavedContext | undefined => {
     // The file cannot be read while it is being edited.
     return name === undefined ? undefined : unlessFailed(() => readContexts(env))?.contexts.get(name);
@@ -96,12 +96,15 @@ function followContext(
   let current = first;
   return () => {
     const saved = read();
-    if (JSON.stringify(saved) === used || saved?.endpoints.some((at) => initial.endpoints.includes(at)) !== true)
-      return current;
+    const followed = first.security === authentication.security ? followedEndpoints({ globals }) : null;
+    if (followed !== null) current = { ...current, endpoints: followed };
+    const isKnown = (endpoint: string): boolean => listsEndpoint([...initial.endpoints, ...(followed ?? [])], endpoint);
+    if (JSON.stringify(saved) === used || saved?.endpoints.some(isKnown) !== true) return current;
     const { ca = null, cert = null, key = null } = saved;
     used = JSON.stringify(saved);
     current = {
       ...first,
+      endpoints: current.endpoints,
       ...(hasSavedFiles && { security: new ClientFiles({ ca, cert, key }) }),
       ...(hasSavedUser && { authorization: authorizationIn(saved) }),
     };
