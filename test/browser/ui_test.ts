@@ -105,7 +105,7 @@ test.skipIf(browserIsMissing !== null)(
       await page.keyboard.press("Enter");
       await page.getByRole("button", { name: "Show the current keys" }).waitFor();
       await expectAccessible(page);
-      await host.ok("proa cert rotate --yes");
+      await host.ok("proa cert rotate --overlap 0 --yes");
       await page
         .getByRole("banner")
         .getByRole("alert")
