@@ -13,9 +13,10 @@ export type Content = keyof Schemas | { readonly events: keyof Schemas } | "byte
 
 /**
  * What a caller needs if authentication is enabled: no credentials, any user, the role root, or permissions on the keys
- * of the request, which the pipeline checks for each command and query.
+ * of the request, which the pipeline checks for each command and query. `limitedRoot` is `root`, but also admits a
+ * certificate that a rotation of the CA limits. Use it only if nothing that the caller gets can outlast the old CA.
  */
-export type AccessRequirement = "nothing" | "user" | "keys" | "root";
+export type AccessRequirement = "nothing" | "user" | "keys" | "limitedRoot" | "root";
 
 export interface RouteDefinition {
   /** One line, without a full stop. */

@@ -235,13 +235,13 @@ export const apiRoutes = {
   },
   "GET /v1/ca": {
     summary: "Get the cluster's own CA and the state of its rotation",
-    needs: "root",
+    needs: "limitedRoot",
     response: "caStatus",
     errors: [503],
   },
   "POST /v1/ca/rotation": {
     summary: "Start to replace the cluster's own CA, or change when the old CA ends",
-    needs: "root",
+    needs: "limitedRoot",
     action: "rotate the CA",
     example: '{"replace":"FINGERPRINT","overlap_ms":86400000}',
     body: "caRotation",
@@ -250,7 +250,7 @@ export const apiRoutes = {
   },
   "GET /v1/certificates": {
     summary: "List the client certificates that were added or revoked, and have not expired",
-    needs: "root",
+    needs: "limitedRoot",
     response: "clientCertificates",
     errors: [503],
   },

@@ -8,6 +8,9 @@ export class Rights {
   /** The permissions of the role root. */
   static readonly all = new Rights([{ ...allKeys, access: "readwrite", space: "" }], true);
 
+  /** All keys, and nothing else. */
+  static readonly onAllKeys = new Rights([{ ...allKeys, access: "readwrite", space: "" }]);
+
   /** The permissions of a user without a role. */
   static readonly none = new Rights([]);
 

@@ -56,6 +56,11 @@ export function readToken(token: string, signingKey: SigningKey): Claims | null 
   }
 }
 
+/** What a node presents to show that it has the CA key `caKey`. Unlike a token, it works while users are disabled. */
+export function voucherOf(caKey: string): string {
+  return createHmac("sha256", caKey).update("proa voucher").digest().subarray(0, 16).toString("base64url");
+}
+
 function signatureOf(claims: Uint8Array, { secret, clusterId }: SigningKey): Uint8Array {
   return createHmac("sha256", secret).update(`proa token ${clusterId}\n`).update(claims).digest();
 }

@@ -117,6 +117,7 @@ export const errorReasons = [
   "address_taken",
   "auth_disabled",
   "backups_encrypted",
+  "certificate_limited",
   "certificate_refused",
   "certificate_revoked",
   "memory_limit",

@@ -6,6 +6,7 @@ import {
   type Authority,
   authorityIn,
   caRecord,
+  guardRecord,
   rotationRecord,
 } from "../service/join/join_records.ts";
 import { inheritedCaChange } from "../service/join/inherited_ca.ts";
@@ -20,12 +21,13 @@ export function endSavedRotation(store: Store): boolean {
   const authority = authorityIn(records);
   if (authority?.previous === undefined) return false;
   const { cert, key } = authority;
-  // The old disks have the secret of the access tokens, but not the new key.
+  // The old disks have the secret of the access tokens unless the rotation is guarded. They never have the new key.
   const secret = new Uint8Array(createHmac("sha256", key).update(rules.secret).digest());
   store.amend({
     records: [
       { name: caRecord, value: JSON.stringify({ cert, key } satisfies Authority) },
       { name: rotationRecord, value: null },
+      { name: guardRecord, value: null },
       ...records.list(adoptedRecordPrefix).map(({ name }) => ({ name, value: null })),
     ],
     rules: rules.enabled ? [{ kind: "disable" }, { kind: "enable", secret }] : [],

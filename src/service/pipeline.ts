@@ -134,7 +134,6 @@ export class Pipeline {
   private denialOf(request: ServiceRequest): ProaError | null {
     const { access } = this.options;
     const { caller = anonymousCaller } = request;
-    if (!access.rules.enabled) return access.authorizeWithoutUsers(caller);
     return access.authorize(caller, request.kind, request.body, this.spaceOf(request));
   }
 

@@ -36,7 +36,7 @@ test(
     })();
     const asThief = `XDG_CONFIG_HOME=/nowhere proa get counter -e ${a.service} --cert stolen/root.crt`;
     try {
-      await b.fails("proa cert rotate --overlap 1h", 0, "access tokens end with the old CA");
+      await b.fails("proa cert rotate --overlap 1h", 0, "all earlier access tokens have ended");
       expect((await b.run("proa doctor")).stdout).toContain("the old CA stays trusted until");
       await a.restart();
       // A client that knows only the old CA works during the overlap.
@@ -52,7 +52,7 @@ test(
       );
 
       const { status, stdout, stderr } = await b.run("proa cert rotate");
-      expect(status + stdout + stderr).toMatch(/^0.*the old CA has ended.*access tokens have ended.*sign in again/s);
+      expect(status + stdout + stderr).toMatch(/^0.*the old CA has ended/s);
       await closed;
     } finally {
       isWriting = false;

@@ -39,10 +39,12 @@ export async function rotate(request: RequestOf<"cert rotate">, context: Context
   if (kind === "repeat" && (yes || !isInteractive(output))) throw repeatedRotationError(before, terms);
   const { transport, servers, level } = await adminOf(context).status();
   rememberHosts([{ servers }], context);
-  if (overlapMs === undefined && kind !== "ended" && (level?.agreed ?? 0) < featureLevels.renewal)
-    await rejectLockout(before, terms, context);
-  const features = { hasUsers: (await adminOf(context).auth()).enabled, hasClusterKey: transport.key !== null };
-  await confirmAtTerminal({ yes }, output, () => questionOf(kind, before, terms));
+  const isGuarded = (level?.agreed ?? 0) >= featureLevels.renewal;
+  if (overlapMs === undefined && kind !== "ended" && !isGuarded) await rejectLockout(before, terms, context);
+  const { enabled: hasUsers } = await adminOf(context).auth();
+  const tokensEnd = !hasUsers || (isGuarded && before.previous !== null) ? null : isGuarded ? "atStart" : "withCa";
+  const features: ClusterFeatures = { tokensEnd, hasClusterKey: transport.key !== null };
+  await confirmAtTerminal({ yes }, output, () => questionOf(kind, before, terms, features));
 
   const status = await requestAndWait(before, terms, features, context);
   for (const id of status.waiting_for)
@@ -62,7 +64,12 @@ async function rejectLockout({ ca }: CaStatus, { replace, force }: Terms, contex
 }
 
 /** Null if the command takes nothing from any client that the rotation in progress would have left it. */
-function questionOf(kind: RotationTarget["kind"], before: CaStatus, { overlapMs }: Terms): string | null {
+function questionOf(
+  kind: RotationTarget["kind"],
+  before: CaStatus,
+  { overlapMs }: Terms,
+  { tokensEnd }: ClusterFeatures,
+): string | null {
   if (kind === "ended") return null;
   if (kind === "continue" && overlapMs === undefined && before.previous?.awaits_clients === true) return null;
   const when =
@@ -71,8 +78,10 @@ function questionOf(kind: RotationTarget["kind"], before: CaStatus, { overlapMs 
       : overlapMs === 0
         ? "now"
         : `after an overlap of ${durationText(overlapMs)}`;
-  const effects = "all join tokens, access tokens and certificates that were not renewed";
-  const question = `End the CA ${when}, and with it ${effects}?`;
+  const tokens = tokensEnd === "withCa" ? "join tokens, access tokens" : "join tokens";
+  const question =
+    `End the CA ${when}, and with it all ${tokens} and certificates that were not renewed?` +
+    (tokensEnd === "atStart" ? " Access tokens end now, which signs out etcd clients that use a password." : "");
   return kind === "repeat" ? `This starts another rotation: ${lastRotationText(before)}. ${question}` : question;
 }
 
@@ -97,6 +106,13 @@ async function requestAndWait(
       status = await (status === null ? admin.rotateCa(body) : admin.ca());
     } catch (error) {
       if (!(error instanceof ProaError) || error.reason === "other_cluster") throw error;
+      // The denial of a certificate has a reason, and a password outlasts the rotation.
+      const hasLostToken =
+        features.tokensEnd === "atStart" && error.code === "UNAUTHORIZED" && error.reason === undefined;
+      if (status !== null && hasLostToken) {
+        output.note("the rotation has begun, and has ended the token of this command; follow it with proa doctor");
+        return { ...status, waiting_for: [] };
+      }
       if (status !== null && !endsLater(status, terms) && error.exit === 8 && failure?.exit === 8) {
         output.note(
           "the old CA has ended, and with it the credentials of this command; check each node with proa doctor",

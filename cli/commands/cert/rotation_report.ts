@@ -17,7 +17,8 @@ import type { Context } from "../../context.ts";
 type CaStatus = Json<"caStatus">;
 
 export interface ClusterFeatures {
-  readonly hasUsers: boolean;
+  /** When the rotation ends the access tokens. Null if there are no users, or an earlier command has ended the tokens. */
+  readonly tokensEnd: "atStart" | "withCa" | null;
   readonly hasClusterKey: boolean;
 }
 
@@ -66,9 +67,9 @@ function noteHolders({ previous, held_by: holders = [] }: CaStatus, context: Con
 /** A rotation that has begun has these effects even if the command fails. */
 export function noteEffects({ previous }: CaStatus, features: ClusterFeatures, { output }: Context): void {
   output.note("all earlier join tokens have ended");
-  if (features.hasUsers)
+  if (features.tokensEnd !== null)
     output.note(
-      previous === null
+      previous === null || features.tokensEnd === "atStart"
         ? "all earlier access tokens have ended; etcd clients that use a password must sign in again"
         : "all access tokens end with the old CA; etcd clients that use a password must then sign in again",
     );

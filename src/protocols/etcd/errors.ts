@@ -132,6 +132,8 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
   if (error.reason === "auth_disabled") return etcdError("authNotEnabled");
   if (error.reason === "certificate_revoked")
     return { code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}` };
+  if (error.reason === "certificate_limited")
+    return { code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}; ${error.hint}` };
   if (error.code === "FORBIDDEN") return etcdError("permissionDenied");
   if (error.code === "UNREACHABLE") return { code: unavailable, message: `etcdserver: ${error.message}` };
   if (error.code === "UPGRADE_NEEDED")

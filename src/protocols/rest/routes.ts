@@ -110,8 +110,11 @@ export async function serveRoute(exchange: Exchange, route: Route | undefined): 
   const method = methodOf(request);
   const routeMethod = routeMethodOf(route, method);
   if (routeMethod !== undefined) {
-    const { needs } = routeMethod;
-    if (needs !== "nothing") await authorize(exchange, needs);
+    const { needs, name } = routeMethod;
+    // The handler accepts only the announcement of that member's own address.
+    const mayBeMove =
+      name === "POST /v1/members" && context.access.guard.awaitedMember(exchange.caller.credentials) !== null;
+    if (needs !== "nothing" && !mayBeMove) await authorize(exchange, needs);
     const isRemote = routeMethod.needsReplica === true && !context.node.hosts(context.group);
     return isRemote
       ? relayToHost(exchange)

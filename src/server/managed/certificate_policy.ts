@@ -1,4 +1,5 @@
 /** Decides which valid certificates of the cluster's own CA a managed node accepts. The membership is the revocation list. */
+import { memberIds } from "../../api/cluster_view.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import { type MemberName, parseMemberName } from "../../net/tls/member_certificate.ts";
@@ -63,9 +64,14 @@ export class CertificatePolicy {
   private checkSuperseded({ chain }: ClientCertificate, id: number): string | null {
     const { records } = this.node();
     const authority = authorityIn(records);
-    if (authority?.previous === undefined || !hasCertificate(records, id)) return null;
+    if (authority?.previous === undefined) return null;
     const { chainLeadsTo } = this.cryptography;
     if (chainLeadsTo(chain, authority.cert) || !chainLeadsTo(chain, authority.previous.cert)) return null;
+    const { members } = this.node().status(0);
+    // The removal of a retired member may not be committed yet.
+    if (![...memberIds(members), ...members.retired].includes(id))
+      return `node ${id} is not a member, and its certificate was signed by the old CA`;
+    if (!hasCertificate(records, id)) return null;
     return `node ${id} has a certificate of the new CA, but this certificate was signed by the old CA`;
   }
 

@@ -19,6 +19,27 @@ export function clientRejected(text: string, hint: string, reason: ErrorReason =
   return new ProaError("UNAUTHORIZED", `Cannot serve this client: ${text}`, { hint, reason });
 }
 
+export const limitedCertificate = (): ProaError =>
+  new ProaError(
+    "FORBIDDEN",
+    "Permission denied: the CA is being rotated, and this certificate of the old CA may only use keys, " +
+      "because an old disk or backup could have supplied it",
+    {
+      reason: "certificate_limited",
+      hint: [
+        "sign in with a password (--user), run the command on a host of the cluster, or get a new certificate there: ",
+        proa`context export --for USER`,
+      ],
+    },
+  );
+
+/** UNAUTHORIZED makes a node that forwards catch up, and authorize its client again. */
+export const unvouchedRequest = (): ProaError =>
+  unauthorized(
+    "the CA is being rotated, and the node that sent the request does not have the new CA yet",
+    "try again, or use another node",
+  );
+
 export const noUser = (): ProaError => unauthorized("authentication is required");
 
 /** An unknown name gets the same error, so that user names are not revealed. */

@@ -7,7 +7,7 @@ import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { parseMemberName } from "../../net/tls/member_certificate.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Cryptography } from "../join/cryptography.ts";
-import { type Authority, authorityIn, caRecord, replacedKeyIds } from "../join/join_records.ts";
+import { type Authority, authorityIn, caRecord, guardRecord, replacedKeyIds } from "../join/join_records.ts";
 import { type Credentials, hasPassword } from "./caller.ts";
 import { clientRejected, newCertificateHint } from "./access_errors.ts";
 
@@ -58,15 +58,16 @@ export class CaTrust {
 
   /**
    * Whether the credentials end with a rotation that has begun. Only the leader can tell that it has not ended yet. Tokens
-   * end too, because their secret is on every disk that has the old CA key. Also true for a removed member.
+   * end too, unless the rotation has replaced their secret already. Also true for a removed member.
    */
   mayHaveEnded({ certificate, authorization }: Credentials): boolean {
     if (certificate !== undefined && (this.statusOf(certificate) !== "current" || this.isRemoved(certificate)))
       return true;
     if (isMemberCertificate(certificate)) return false; // a node has checked the client whose token it forwards
     const { authority, isRecordBehind } = this.state;
-    const isRotating = isRecordBehind || authority?.previous !== undefined;
-    return isRotating && authorization !== null && !hasPassword(authorization);
+    const hasOldSecret =
+      isRecordBehind || (authority?.previous !== undefined && this.records().get(guardRecord) === null);
+    return hasOldSecret && authorization !== null && !hasPassword(authorization);
   }
 
   /** Why an open connection may start no request. The requests in flight of a removed member may still complete. */

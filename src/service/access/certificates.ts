@@ -47,7 +47,7 @@ const nameLengthMax = 128;
 /** The certificates that were added or revoked, until they expire or their CA ends. */
 export const listCertificates = operation({
   action: "list certificates",
-  need: "root",
+  need: "limitedRoot",
   async run(call): Promise<Json<"clientCertificates">> {
     const { context } = call;
     const records = await newestRecords(call);

@@ -5,6 +5,8 @@
  * certificate too. The ids need no signature, because they can only cause a denial.
  *
  *     CLAIMS.SIGNATURE..ID,ID      while users are disabled: ...ID,ID
+ *
+ * During a rotation of the CA, `.VOUCHER` follows the ids unless the client is limited. See `rotation_guard.ts`.
  */
 
 export interface ForwardedCertificates {
@@ -12,6 +14,8 @@ export interface ForwardedCertificates {
   readonly ids: readonly string[];
   /** False while users are disabled. */
   readonly hasToken: boolean;
+  /** Not verified. Empty if the sender has not vouched for the client. */
+  readonly voucher: string;
 }
 
 const idPattern = /^[0-9A-F]{2,128}-[0-9a-f]{1,8}$/;
@@ -23,9 +27,15 @@ export function writeForwardedCertificates(token: string | null, ids: readonly s
   return ids.length === 0 ? token : `${token ?? "."}..${ids.join()}`;
 }
 
-/** Reads a token, or the header that holds it. Undefined if it names no certificates. */
+/** Appends `voucher` to a result of {@link writeForwardedCertificates}. */
+export function withVoucher(token: string | null, voucher: string): string {
+  const [claims = "", signature = "", , list = ""] = token?.split(".") ?? [];
+  return `${claims}.${signature}..${list}.${voucher}`;
+}
+
+/** Reads a token, or the header that holds it. Undefined if it has neither certificates nor a voucher. */
 export function readForwardedCertificates(authorization: string | null): ForwardedCertificates | undefined {
   if (authorization?.includes("..") !== true) return undefined;
-  const [, signature, , list = ""] = authorization.split(".", 4);
-  return { ids: list.split(",", idsMax).filter((id) => idPattern.test(id)), hasToken: signature !== "" };
+  const [, signature, , list = "", voucher = ""] = authorization.split(".", 5);
+  return { ids: list.split(",", idsMax).filter((id) => idPattern.test(id)), hasToken: signature !== "", voucher };
 }

@@ -1,7 +1,7 @@
 /** The operations on users, roles and authentication. Passwords leave this module only as digests. */
 import { passwordLengthMax, scryptHasher } from "../../auth/passwords.ts";
 import { rootRole, type Rules, type User } from "../../auth/rules.ts";
-import { ByteWriter, written } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { decodeStart } from "../../lib/codec.ts";
 import { type Hint, invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import {
@@ -12,12 +12,12 @@ import {
   type RulesRejection,
   rulesRejection,
   type RecordChange,
-  writeRecordChanges,
   writeRules,
   isStorableName,
 } from "../../wire/mod.ts";
 import { type Call, catchUp, deny, submit } from "../call.ts";
 import { statusOfMembers } from "../cluster/member_statuses.ts";
+import { changeRecords } from "../cluster/records.ts";
 import { operation } from "../operation.ts";
 import { wrongPassword } from "./access_errors.ts";
 import { usersEvent } from "./audit_events.ts";
@@ -130,19 +130,13 @@ export async function disableUsers(call: Call): Promise<void> {
 }
 
 /**
- * Replaces the secret that signs access tokens, and changes `records` in the same log entry. Without authentication the
- * secret stays, because enabling replaces it.
+ * Replaces the secret that signs access tokens, and changes `records` in the same log entry, as {@link changeRecords} does.
+ * Without authentication the secret stays, because enabling replaces it.
  */
-export async function endAccessTokens(call: Call, records: readonly RecordChange[] = []): Promise<void> {
+export async function endAccessTokens(call: Call, records: readonly RecordChange[]): Promise<boolean> {
   const { enabled } = await newestRules(call);
-  const writer = new ByteWriter();
-  if (records.length > 0) writeRecordChanges(writer, records);
-  // Last, because it changes the auth revision that the entry is checked against.
-  if (enabled)
-    writeRules(writer, [{ kind: "disable" }, { kind: "enable", secret: call.context.platform.randomBytes(32) }]);
-  const count = Number(records.length > 0) + Number(enabled);
-  if (count > 0)
-    await submit(call, { kind: "write", consistency: "linearizable", count, body: writer.take() }, readResult);
+  const secret = call.context.platform.randomBytes(32);
+  return changeRecords(call, records, enabled ? [{ kind: "disable" }, { kind: "enable", secret }] : []);
 }
 
 /**

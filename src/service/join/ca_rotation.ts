@@ -2,15 +2,18 @@
  * Replaces the CA of a running cluster in two log entries. The first stores the new CA next to the old one. Each node then
  * adopts the new CA (`ca_adoption.ts`). The second ends the old CA, and each node then closes the connections
  * that it had authenticated. The second entry waits for a deadline, or for the listed clients (`ca_holders.ts`).
- * All state is in cluster records, so any leader completes a rotation.
+ * Meanwhile `rotation_guard.ts` limits the credentials of old disks. All state is in cluster records, so any leader completes a rotation.
  */
 
 import { operation } from "../operation.ts";
-import { catchUp, afterChange, awaitApplied, type Call } from "../call.ts";
+import { catchUp, afterChange, awaitApplied, type Call, deny } from "../call.ts";
 import type { Json } from "../../api/types.ts";
-import { newestRecords, changeRecords } from "../cluster/records.ts";
+import { changeRecords } from "../cluster/records.ts";
 import { allRecords, featureLevels, type RecordChange } from "../../wire/mod.ts";
 import {
+  type Guard,
+  guardIn,
+  guardRecord,
   type Rotation,
   rotationRecord,
   rotationIn,
@@ -25,9 +28,11 @@ import {
 } from "./join_records.ts";
 import { isInheritedCa } from "./inherited_ca.ts";
 import { groupZero } from "../group.ts";
+import { ownCaller } from "../access/access.ts";
 import { endAccessTokens } from "../access/users.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
-import { invalidRequest } from "../../lib/errors.ts";
+import { assert } from "../../lib/assert.ts";
+import { invalidRequest, nullIfFailed, ProaError } from "../../lib/errors.ts";
 import type { ServiceContext } from "../context.ts";
 import { hasCertificate, isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt } from "./ca_adoption.ts";
 import { hasRenewingClients, type Holder, holdersOf } from "./ca_holders.ts";
@@ -42,7 +47,7 @@ const releaseDelayMs = 5000;
 
 export const readCa = operation({
   action: "show the CA",
-  need: "root",
+  need: "limitedRoot",
   async run(call) {
     await catchUp(call);
     return caStatus(call.context);
@@ -52,29 +57,98 @@ export const readCa = operation({
 /** Starts a rotation, or changes the end of the current one. Does nothing if the CA to replace has ended already. */
 export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
   action,
-  need: "root",
+  need: "limitedRoot",
   audit: ({ replace, overlap_ms = null, force = false }) => ({ event: "ca_rotation", replace, overlap_ms, force }),
   async run(call, request) {
     const { node, platform } = call.context;
     const { fingerprintOf } = platform.cryptography;
     for (;;) {
-      const records = await newestRecords(call);
+      await catchUp(call);
+      const { records } = node;
       const current = authorityToRotate(node);
       if (request.replace !== fingerprintOf((current.previous ?? current).cert)) return caStatus(call.context);
-      const value = JSON.stringify(requestedRotation(call.context, request));
-      const stored = records.get(rotationRecord);
-      if (value === stored?.value) return caStatus(call.context);
-      const changes: RecordChange[] = [{ name: rotationRecord, value, ifRevision: stored?.revision ?? 0 }];
-      if (current.previous === undefined) {
-        const next = await successorOf(current, call.context);
-        for (const change of replacementOf(records, next)) changes.push(change);
-      }
-      if (!(await changeRecords(call, changes))) continue;
+      const rotation = requestedRotation(call.context, request);
+      const isStored =
+        current.previous === undefined
+          ? await startRotation(call, records, rotation, request)
+          : await changeRotation(call, records, rotation, request);
+      if (!isStored) continue;
       await afterChange(awaitApplied(call));
       return caStatus(call.context);
     }
   },
 });
+
+/** Returns false if the rotation or the CA has changed since `records`. */
+async function startRotation(
+  call: Call,
+  records: Records,
+  rotation: Rotation,
+  request: Json<"caRotation">,
+): Promise<boolean> {
+  const next = await successorOf(requireAuthority(records), call.context);
+  const changes = [rotationChange(records, rotation), ...replacementOf(records, next)];
+  // Compatibility (0.7.0): its nodes enforce no guard, and would sign tokens for a forger with the new secret.
+  if (!hasGuards(call.context)) return changeRecords(call, changes);
+  const guard = { keyId: call.caller.credentials.certificate?.keyId, overlapMs: request.overlap_ms };
+  try {
+    return await endAccessTokens(call, [...changes, guardChange(guard)]);
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    if (error.reason === "certificate_limited") return false; // by a concurrent start
+    if (error.code !== "OUTCOME_UNKNOWN") throw error;
+    // The leader delays its response to a revocation, and the adoption may close the connection before that.
+    await awaitApplied(call).catch(nullIfFailed);
+    if (requireAuthority(call.context.node.records).cert !== next.cert) throw error;
+    return true;
+  }
+}
+
+/** Returns false if the rotation has changed since `records`. */
+async function changeRotation(
+  call: Call,
+  records: Records,
+  requested: Rotation,
+  request: Json<"caRotation">,
+): Promise<boolean> {
+  const { credentials } = call.caller;
+  if (JSON.stringify(requested) === records.get(rotationRecord)?.value) return true;
+  const limit = call.context.access.guard.check(credentials);
+  if (limit === null) return changeRecords(call, [rotationChange(records, requested)]);
+
+  const [current, guard] = [rotationIn(records), guardIn(records)];
+  assert(current !== null && guard !== null, "a certificate is limited without a guarded rotation");
+  const addsForce = requested.isForced && !current.isForced;
+  const isLater = (requested.endsAt ?? Infinity) > (current.endsAt ?? Infinity);
+  if (isLater && !addsForce && request.overlap_ms === guard.overlapMs) return true; // repeats the first request
+  const isStarter = guard.keyId !== undefined && guard.keyId === credentials.certificate?.keyId;
+  if (!isStarter || addsForce || isLater) throw deny(call, limit);
+  // The present terms stay, because the rotation could end later without them.
+  const shortened = { ...current, ...requested, isForced: current.isForced };
+  return changeRecords({ ...call, caller: ownCaller }, [rotationChange(records, shortened)]);
+}
+
+/** Guards the rotation in progress, if it began below the level `renewal` and the cluster has reached that level. */
+export async function guardRotation(call: Call): Promise<void> {
+  const { records } = call.context.node;
+  const rotation = rotationIn(records);
+  if (rotation === null || guardIn(records) !== null || !hasGuards(call.context)) return;
+  await endAccessTokens({ ...call, caller: ownCaller }, [rotationChange(records, rotation), guardChange({})]);
+}
+
+function hasGuards({ node }: ServiceContext): boolean {
+  return node.view(groupZero).level >= featureLevels.renewal;
+}
+
+function guardChange(guard: Guard): RecordChange {
+  return { name: guardRecord, value: JSON.stringify(guard), ifRevision: 0 };
+}
+
+/** Stores or deletes the rotation, unless it has changed since `records`. */
+function rotationChange(records: Records, rotation: Rotation | null): RecordChange {
+  const value = rotation === null ? null : JSON.stringify(rotation);
+  return { name: rotationRecord, value, ifRevision: records.get(rotationRecord)?.revision ?? 0 };
+}
 
 /** A request with an overlap replaces the terms of a rotation in progress. A request without one only adds to them. */
 function requestedRotation(context: ServiceContext, request: Json<"caRotation">): Rotation {
@@ -95,6 +169,7 @@ export async function finishRotation(call: Call): Promise<void> {
   const { context } = call;
   const { node } = context;
   if (rotationIn(node.records) === null || !node.isEstablishedLeader(groupZero)) return;
+  await guardRotation(call);
   await updateRelease(call);
   if (!isEndDue(context)) return;
   if (!isOldCaSuperseded(context)) return;
@@ -109,13 +184,15 @@ export async function finishRotation(call: Call): Promise<void> {
   const { cert, key, unknownTo = [] } = authority;
   const ended = replacedKeyIds(authority, context.platform.cryptography).slice(0, endedCasMax);
   const endedFingerprint = context.platform.cryptography.fingerprintOf(oldCaIn(records));
-  // One entry, so that no node signs a delegation token for the old CA with the new secret.
-  await endAccessTokens(call, [
+  const changes = [
     // An entry in flight may add a holder.
     ...(isPastDeadline ? [] : [{ name: allRecords, value: null, ifRevision: records.revision }]),
-    { name: rotationRecord, value: null, ifRevision: records.get(rotationRecord)?.revision ?? 0 },
+    rotationChange(records, null),
     ...replacementOf(records, { cert, key, unknownTo, ended, endedAt, endedFingerprint, missedBy: waiting, exposedBy }),
-  ]);
+  ];
+  if (guardIn(records) !== null) await changeRecords(call, [...changes, { name: guardRecord, value: null }], []);
+  // One entry, so that no node signs a delegation token for the old CA with the new secret.
+  else await endAccessTokens(call, changes);
 }
 
 /** Records when the last holder has released the old CA, so that a new leader continues the same delay. */
@@ -129,8 +206,7 @@ async function updateRelease(call: Call): Promise<void> {
   if (isReleased === (releasedAt !== undefined)) return;
   const delayMs = hasRenewingClients(records) ? releaseDelayMs : 0;
   const rotation: Rotation = isReleased ? { ...held, releasedAt: context.platform.wallTime() + delayMs } : held;
-  const ifRevision = records.get(rotationRecord)?.revision ?? 0;
-  await changeRecords(call, [{ name: rotationRecord, value: JSON.stringify(rotation), ifRevision }]);
+  await changeRecords(call, [rotationChange(records, rotation)]);
 }
 
 /** The CA that the rotation in progress ends, or else the next rotation. */
@@ -215,7 +291,7 @@ async function successorOf(current: Authority, { node, platform }: ServiceContex
   };
 }
 
-/** Stores `next`. Join tokens end with both entries, because the holder of the old CA could create one in between. */
+/** Stores `next`. Join tokens end with both entries, because a forger could create one before the guard takes effect. */
 function replacementOf(records: Records, next: Authority): readonly RecordChange[] {
   const obsolete = [...records.list(tokenRecordPrefix), ...records.list(adoptedRecordPrefix)];
   return [

@@ -13,6 +13,8 @@ export const caRecord = "join/ca";
 export const initializedRecord = "join/initialized";
 /** Exists while two CAs are trusted. Holds a {@link Rotation}. */
 export const rotationRecord = "join/rotation";
+/** Exists while a rotation limits the credentials of old disks, and has replaced the token secret. Holds a {@link Guard}. */
+export const guardRecord = "join/guard";
 /** Followed by a node id. Holds the revision of {@link caRecord} that the node's certificates and connections follow. */
 export const adoptedRecordPrefix = "join/adopted/";
 export const tokenRecordPrefix = "join/token/";
@@ -56,6 +58,18 @@ export interface Rotation {
   readonly releasedAt?: number;
   /** Whether a quorum suffices, instead of all members. */
   readonly isForced: boolean;
+}
+
+/** The request that has started a rotation. Empty if the rotation began below the level `renewal`. */
+export interface Guard {
+  /** The key id of the client's certificate, if the client had one. */
+  readonly keyId?: string | undefined;
+  readonly overlapMs?: number | undefined;
+}
+
+export function guardIn(records: Records): Guard | null {
+  const record = records.get(guardRecord);
+  return record === null ? null : (JSON.parse(record.value) as Guard);
 }
 
 export function rotationIn(records: Records): Rotation | null {

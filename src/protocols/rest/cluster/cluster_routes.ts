@@ -1,6 +1,6 @@
 /** The routes that show and change the cluster: members, leadership, the feature level, compaction, files and backups. */
 import { routeHandlers } from "../request/handlers.ts";
-import { authorize } from "../../../service/call.ts";
+import { afterChange, authorize } from "../../../service/call.ts";
 import { groupZero } from "../../../service/group.ts";
 import { otherEndpoints, removedReason } from "../../../service/errors.ts";
 import { ProaError } from "../../../lib/errors.ts";
@@ -14,6 +14,8 @@ import { digestPage } from "../../../service/keys/digest.ts";
 import { agreeOnLevel } from "../../../service/cluster/level.ts";
 import { backupStatus } from "../../../service/backup/schedule.ts";
 import type { Json } from "../../../api/types.ts";
+import { ownCaller } from "../../../service/access/access.ts";
+import { guardRotation } from "../../../service/join/ca_rotation.ts";
 import { authorityIn } from "../../../service/join/join_records.ts";
 
 export const clusterHandlers = routeHandlers({
@@ -33,7 +35,9 @@ export const clusterHandlers = routeHandlers({
     return { leader, ...members, servers: named, spaces };
   },
   async "POST /v1/members"(exchange, { body }) {
-    const result = await changeMembers(exchange, memberChangeOf(body));
+    const isOwnMove =
+      "move" in body && body.move.id === exchange.context.access.guard.awaitedMember(exchange.caller.credentials);
+    const result = await changeMembers(isOwnMove ? { ...exchange, caller: ownCaller } : exchange, memberChangeOf(body));
     const countOf = ({ voters, learners }: typeof result.after): number => voters.length + learners.length;
     const hasShrunk = result.changed && countOf(result.after) < countOf(result.before);
     const isExposed = hasShrunk && authorityIn(exchange.context.node.records) !== null;
@@ -46,6 +50,7 @@ export const clusterHandlers = routeHandlers({
   "POST /v1/scrub": (exchange, { body }) => scrubNodes(exchange, body),
   async "POST /v1/level"(exchange, { body: { level } }) {
     await agreeOnLevel(exchange, level);
+    await afterChange(guardRotation(exchange));
     return { agreed: Math.max(level, exchange.context.node.view(groupZero).level) };
   },
   "GET /v1/backup": ({ context }) => backupStatus(context.node, context.platform.wallTime()),

@@ -16,7 +16,7 @@ import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { membersOf } from "../../../raft/mod.ts";
 import { check } from "../../run/violation.ts";
 import { ownCaller } from "../../../service/access/access.ts";
-import { endAccessTokens } from "../../../service/access/users.ts";
+import { changeRules, PolicyChangeError } from "../../../service/access/users.ts";
 import { adminRouteCalls } from "../calls/admin_calls.ts";
 import { makeCall } from "./caller.ts";
 
@@ -107,9 +107,15 @@ export class Operator {
     const call = { context, caller: ownCaller, deadline: context.clock.now() + 3000 };
     // The call never settles if its node crashes.
     const timeout = cluster.sleep(4000).then(() => new ProaError("OUTCOME_UNKNOWN", "the node has crashed"));
+    const secret = context.platform.randomBytes(32);
+    const send = async (): Promise<void> => {
+      await changeRules(call, [{ kind: "disable" }, { kind: "enable", secret }]).catch((error: unknown) => {
+        if (!(error instanceof PolicyChangeError)) throw error; // without users there are no tokens
+      });
+    };
     await cluster.calls.run(this.session, {
       ...{ name: "end the access tokens", needs: null, tolerates: ["UNAUTHORIZED"] },
-      send: () => Promise.race([endAccessTokens(call), timeout]),
+      send: () => Promise.race([send(), timeout]),
       expect: (store) => void store.changePolicy([{ kind: "disable" }, { kind: "enable", secret: new Uint8Array(0) }]),
     });
   }
