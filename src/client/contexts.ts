@@ -3,12 +3,13 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { homeDirectory, xdgDirectory } from "../lib/home_directory.ts";
-import { isRecord, readJson } from "../lib/json.ts";
-import { readFailure } from "../lib/system_errors.ts";
+import { isRecord, parseJson, readJson } from "../lib/json.ts";
+import { orNull, readFailure } from "../lib/system_errors.ts";
 import { hasSecureScheme, listsEndpoint, readClientEndpoint } from "../api/endpoints.ts";
 import { secretsIn } from "../lib/secrets.ts";
 import { unsetCommand } from "../lib/shell_quote.ts";
 import type { InlinePem } from "../net/tls/credentials.ts";
+import { type ContextState, stateFileName, stateIn } from "./context/state.ts";
 import { parseConnection } from "./connection_file.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -68,7 +69,7 @@ export function withContext(given: ConnectionSettings, { env, name }: ContextReq
   const context = requested ?? all.current;
   if (context === null) return given;
   const saved = contextNamed(all, context);
-  if (requested === null && !isSameCluster(given, saved)) return given;
+  if (requested === null && !isSameCluster(given, saved, { env, name: context })) return given;
   const settings = overriding(given, saved);
   const hasSavedFiles = (["ca", "cert", "key"] as const).every((field) => settings[field] === saved[field]);
   const { endpoints = saved.endpoints } = given;
@@ -142,9 +143,40 @@ function overriding(given: ConnectionSettings, saved: SavedContext): ConnectionS
 }
 
 /** Saved credentials go only to the saved endpoints, or to servers that must prove themselves to the saved CA. */
-function isSameCluster({ endpoints, ca, cert }: ConnectionSettings, saved: SavedContext): boolean {
+function isSameCluster(
+  { endpoints = [], ca, cert }: ConnectionSettings,
+  saved: SavedContext,
+  at: ContextPlace,
+): boolean {
   const isPinned = saved.ca !== undefined && ca === undefined && cert === undefined;
-  return (endpoints ?? []).every((each) => listsEndpoint(saved.endpoints, each) || (isPinned && hasSecureScheme(each)));
+  return foreignEndpoints(endpoints, saved, at).every((each) => isPinned && hasSecureScheme(each));
+}
+
+interface ContextPlace {
+  readonly env: Variables;
+  readonly name: string;
+}
+
+/**
+ * Those of `endpoints` that do not belong to the context. Beside a present endpoint, a former member still belongs to it:
+ * otherwise a script that lists all hosts would lose its credentials and its space when one of them is removed.
+ */
+export function foreignEndpoints(
+  endpoints: readonly string[],
+  saved: SavedContext,
+  at: ContextPlace,
+): readonly string[] {
+  const unlisted = endpoints.filter((each) => !listsEndpoint(saved.endpoints, each));
+  if (unlisted.length === 0 || unlisted.length === endpoints.length) return unlisted;
+  const former = readContextState(at)?.former ?? [];
+  return unlisted.filter((each) => !listsEndpoint(former, each));
+}
+
+/** Null if the context has no usable state. */
+export function readContextState({ env, name }: ContextPlace): ContextState | null {
+  const file = contextsFile(env);
+  const bytes = file === null ? null : orNull(() => readFileSync(join(contextDirectory(file, name), stateFileName)));
+  return bytes && stateIn(parseJson(bytes));
 }
 
 /** The password and token in the environment, and `user`, which may be `name:password`. */

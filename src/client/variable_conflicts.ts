@@ -1,9 +1,16 @@
 /** Finds the variables that would send a command to another cluster or space than the user has meant. */
-import { listsEndpoint, splitEndpoints } from "../api/endpoints.ts";
+import { splitEndpoints } from "../api/endpoints.ts";
 import { ProaError } from "../lib/errors.ts";
 import { unsetCommand } from "../lib/shell_quote.ts";
 import { parseConnection } from "./connection_file.ts";
-import { connectionVariable, contextNamed, type Contexts, readContexts, variableIn } from "./contexts.ts";
+import {
+  connectionVariable,
+  contextNamed,
+  type Contexts,
+  foreignEndpoints,
+  readContexts,
+  variableIn,
+} from "./contexts.ts";
 import type { SavedContext, Variables } from "./contexts.ts";
 import { parentIn, parentVariable, type Target } from "./parent_command.ts";
 
@@ -34,7 +41,7 @@ export function rejectContradictedContext({ context, endpoints, clusterId, space
   if (context === undefined || context === variableIn(env, "PROA_CONTEXT")) return;
   const saved = readContexts(env).contexts.get(context);
   if (saved === undefined) return; // `proa wait` waits for such a context
-  const variable = contradictionOf(saved, {
+  const variable = contradictionOf(saved, context, {
     ...env,
     ...((endpoints ?? clusterId) !== undefined && { PROA_ENDPOINTS: undefined }),
     ...(space !== undefined && { PROA_SPACE: undefined }),
@@ -49,27 +56,25 @@ export function rejectContradictedContext({ context, endpoints, clusterId, space
 /** The variable that would lead a command without flags elsewhere than to the current context; null if there is none. */
 export function overrideOfCurrent(all: Contexts, env: Variables): string | null {
   const saved = all.current === null ? null : contextNamed(all, all.current);
+  const name = all.current ?? "";
   const parent = parentIn(env);
   if (parent !== null && parent.context !== all.current) return parentVariable;
   if ((variableIn(env, "PROA_CONTEXT") ?? all.current) !== all.current) return "PROA_CONTEXT";
   const text = variableIn(env, connectionVariable);
   if (text !== undefined) {
     const { endpoints, space = "default" } = parseConnection(text, `use ${connectionVariable}`);
-    if (saved === null || !listsAll(saved, endpoints) || space !== (saved.space ?? "default"))
-      return connectionVariable;
+    const isForeign = saved === null || foreignEndpoints(endpoints, saved, { env, name }).length > 0;
+    if (isForeign || space !== (saved.space ?? "default")) return connectionVariable;
   }
-  return saved === null ? null : contradictionOf(saved, env);
+  return saved === null ? null : contradictionOf(saved, name, env);
 }
 
 /** A context without a space leaves that choice to PROA_SPACE. */
-function contradictionOf(saved: SavedContext, env: Variables): "PROA_ENDPOINTS" | "PROA_SPACE" | null {
+function contradictionOf(saved: SavedContext, name: string, env: Variables): "PROA_ENDPOINTS" | "PROA_SPACE" | null {
   const listed = variableIn(env, "PROA_ENDPOINTS");
-  if (listed !== undefined && !listsAll(saved, splitEndpoints(listed))) return "PROA_ENDPOINTS";
+  if (listed !== undefined && foreignEndpoints(splitEndpoints(listed), saved, { env, name }).length > 0)
+    return "PROA_ENDPOINTS";
   return saved.space === undefined || saved.space === (variableIn(env, "PROA_SPACE") ?? saved.space)
     ? null
     : "PROA_SPACE";
-}
-
-function listsAll(saved: SavedContext, endpoints: readonly string[]): boolean {
-  return endpoints.every((endpoint) => listsEndpoint(saved.endpoints, endpoint));
 }

@@ -2,6 +2,7 @@
  * `proa lock`: runs a program under a lock. The lock is released when the program and its children have ended, and
  * losing it stops them.
  */
+import { finishKeeping } from "../../client/context_keeping.ts";
 import { basename } from "node:path";
 import type { Context } from "../../context.ts";
 import { warn } from "../../output/output.ts";
@@ -59,13 +60,14 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
   const call = { client, name, cmd, options, noWait, supervisor };
   try {
     const ending = await (oncePer === undefined ? runUnderLock(call, context) : runOncePer(call, oncePer, context));
+    await finishKeeping(context);
     if (ending !== null) supervisor.exit(ending);
     process.exit(conflictExitCode ?? (oncePer === undefined ? heldExitCode : 0));
   } catch (error) {
     if (!(error instanceof ProaError && error.code === "LOCK_LOST")) supervisor.exitIfStopped();
     if (error instanceof ProaError && error.code === "WAIT_TIMEOUT") {
       if (error.cause instanceof ProaError) throw error.cause; // an outage, so the lock may be free
-      if (conflictExitCode !== undefined) process.exit(conflictExitCode);
+      if (conflictExitCode !== undefined) await finishKeeping(context).then(() => process.exit(conflictExitCode));
     }
     const isDenied = error instanceof ProaError && error.code === "FORBIDDEN";
     throw isDenied && name === "acquire" ? error.with({ hint: noSubcommandHint }) : error;

@@ -1,19 +1,25 @@
 /** Gives a saved context its keeper. Every command loads this file, so the code that writes is loaded on first use. */
-import { accessSync, constants, existsSync, readFileSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { isPermitted, mayReadUserIds } from "../../lib/deno_permissions.ts";
 import { unlessFailed } from "../../lib/errors.ts";
-import { parseJson } from "../../lib/json.ts";
 import { canonicalPath } from "../../lib/same_file.ts";
 import { orNull, succeeds } from "../../lib/system_errors.ts";
 import { ClientFiles } from "../../net/tls/client_files.ts";
 import type { ClientMaterial, TlsPaths } from "../../net/tls/credentials.ts";
 import { completePaths, fingerprintFiles, readMaterial } from "../../net/tls/files.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
-import { contextDirectory, contextsFile, type KeptContext, readContexts, type Variables } from "../contexts.ts";
+import {
+  contextDirectory,
+  contextsFile,
+  type KeptContext,
+  readContexts,
+  readContextState,
+  type Variables,
+} from "../contexts.ts";
 import type { Authentication } from "../credentials.ts";
 import { ContextKeeper, type KeeperOptions } from "./keeper.ts";
-import { shortHash, stateFileName, stateIn } from "./state.ts";
+import { shortHash } from "./state.ts";
 import type { CertificateFacts, ContextChange, ContextStorage, StoredContext } from "./storage.ts";
 
 /**
@@ -63,7 +69,6 @@ function isOfNode({ cert }: TlsPaths): boolean {
 
 class ContextFiles implements ContextStorage {
   readonly copyId: string;
-  private readonly stateFile: string;
   private cached: { readonly fingerprint: string; readonly material: ClientMaterial } | null = null;
 
   constructor(
@@ -71,22 +76,21 @@ class ContextFiles implements ContextStorage {
     file: string,
     private readonly name: string,
   ) {
-    const directory = contextDirectory(file, name);
-    this.stateFile = join(directory, stateFileName);
     // The inode number tells a copied home directory from a shared one, whose path may differ from host to host.
     this.copyId = shortHash(`${orNull(() => statSync(dirname(file), { bigint: true }).ino) || file} ${name}`);
   }
 
   read(): StoredContext | null {
     // The state is written last. Read first, it never seems to describe a context that it does not.
-    const bytes = orNull(() => readFileSync(this.stateFile));
+    const state = readContextState({ env: this.env, name: this.name });
     const saved = unlessFailed(() => readContexts(this.env))?.contexts.get(this.name);
     if (saved === undefined) return null;
-    const paths = completePaths({ ca: saved.ca ?? null, cert: saved.cert ?? null, key: saved.key ?? null });
-    const material = unlessFailed(() => this.materialIn(paths));
-    if (material === null) return null;
+    // Deno throws for a path outside its permissions.
+    const paths = orNull(() => completePaths({ ca: saved.ca ?? null, cert: saved.cert ?? null, key: saved.key ?? null }));
+    const material = paths && orNull(() => unlessFailed(() => this.materialIn(paths)));
+    if (paths === null || material === null) return null;
     const { ca = null, cert = null, key = null } = material;
-    return { endpoints: saved.endpoints, ca, cert, key, paths, state: bytes && stateIn(parseJson(bytes)) };
+    return { endpoints: saved.endpoints, ca, cert, key, paths, state };
   }
 
   async change(decide: (present: StoredContext) => ContextChange | null): Promise<boolean> {

@@ -3,8 +3,8 @@
  * announces a change, and no failure of it reaches a call. Processes that share the context take turns through its state.
  */
 import { listsEndpoint } from "../../api/endpoints.ts";
-import { asProaError } from "../../lib/errors.ts";
 import { pause } from "../../lib/sleep.ts";
+import { isError } from "../../lib/system_errors.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { probe, type Sender } from "../http/exchange.ts";
 import type { Security } from "../security.ts";
@@ -206,7 +206,8 @@ export class ContextKeeper implements AnnouncementListener {
         .identity?.()
         .host?.replace(/[^\w.-]/g, "")
         .slice(0, 48) || "machine";
-    return { ...stored, state: { machine: isOwnCopy ? state.machine : `${host()}-${storage.copyId}`, checksum } };
+    const machine = isOwnCopy ? state.machine : `${host()}-${storage.copyId}`;
+    return { ...stored, state: { machine, former: state?.former, checksum } };
   }
 
   private start(): void {
@@ -232,7 +233,8 @@ export class ContextKeeper implements AnnouncementListener {
       // What was announced meanwhile may be about the former certificate. If it is news, a node announces it again.
       if (this.pending === pending || this.pending?.digest === pending.digest) this.pending = null;
     } catch (error) {
-      await this.onFailure(asProaError(error).message);
+      // Even an unexpected error must not end the program, whose calls still work.
+      await this.onFailure(isError(error) ? error.message : String(error));
     }
   }
 

@@ -6,6 +6,7 @@ import { isSameCluster } from "../../lib/connected_command.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { unpin } from "../../lib/pinned_endpoint.ts";
+import { backdateMs, expiryWarningMs } from "../../net/tls/member_certificate.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { clusterReportIn } from "../cluster_choice.ts";
@@ -33,8 +34,8 @@ type Update = ResponseBody<"POST /v1/context">;
 
 /** How long a silent endpoint delays a survey on a fast network. Milliseconds. */
 const surveyMs = 400;
-/** A certificate is close to its expiry in the last quarter of its lifetime, but no earlier than this. Milliseconds. */
-const warningMsMax = 30 * 24 * 3600 * 1000;
+/** More endpoints than this are not replaced while one list of them stays in use. */
+const formerMax = 32;
 
 /** The change that brings `context` up to date. Throws a `ProaError` if the cluster gives no usable response. */
 export async function fetchChange(context: KnownContext, options: RefreshOptions): Promise<ContextChange> {
@@ -47,6 +48,7 @@ export async function fetchChange(context: KnownContext, options: RefreshOptions
   const former = state.members ?? vanishedMembers(context.endpoints, { present, source, responders });
   const followed = source.isCertain ? endpointsFor(context.endpoints, { present, former }) : context.endpoints;
   const endpoints = followed.join() === context.endpoints.join() ? undefined : followed;
+  const lost = context.endpoints.filter((each) => !followed.includes(each));
   const isFinal = context.cert !== null && update.ca !== null && update.renew_in_ms === null && cert === undefined;
   return {
     ca,
@@ -54,6 +56,7 @@ export async function fetchChange(context: KnownContext, options: RefreshOptions
     endpoints,
     state: {
       machine: state.machine,
+      former: [...new Set([...lost, ...(state.former ?? [])])].slice(0, formerMax),
       checksum: checksumOf({ endpoints: followed, ca: ca ?? context.ca, cert: cert ?? context.cert }),
       // The cluster has yet to see the new certificate on this machine, and its digest is that of the old one.
       // A certificate can also become due while the node responds.
@@ -67,8 +70,10 @@ export async function fetchChange(context: KnownContext, options: RefreshOptions
   };
 }
 
+/** A certificate is close to its expiry in the last quarter of its lifetime. */
 export function expiryOf({ validFrom, expiresAt }: CertificateFacts): Expiry {
-  return { warn_at: expiresAt - Math.min((expiresAt - validFrom) / 4, warningMsMax), expires_at: expiresAt };
+  const lifetimeMs = Math.max(0, expiresAt - validFrom - backdateMs);
+  return { warn_at: expiresAt - Math.min(lifetimeMs / 4, expiryWarningMs), expires_at: expiresAt };
 }
 
 /** The node that has announced a change is alive, so the usual refresh waits for no other endpoint. */

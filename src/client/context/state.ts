@@ -8,7 +8,9 @@ export const stateFileName = "state.json";
 export interface ContextState {
   /** The name under which the cluster knows this copy of the context. */
   readonly machine: string;
-  /** The {@link checksumOf} of the context that the other fields describe. They do not count for another one. */
+  /** The endpoints that the context has lost, the newest first. Variables and scripts may still list them. */
+  readonly former?: readonly string[] | undefined;
+  /** The {@link checksumOf} of the context that the following fields describe. They do not count for another one. */
   readonly checksum: string;
   /** The digest that needs no further request. */
   readonly digest?: string | undefined;
@@ -61,12 +63,12 @@ export function shortHash(text: string): string {
 /** Null unless `json` is a state. Unknown fields are ignored. */
 export function stateIn(json: unknown): ContextState | null {
   if (!hasFields(json, "string", ["machine", "checksum"])) return null;
-  const { digest = "-", cluster, members = [], cas = [], renew_in_ms = 0, expiry, attempt } = json;
+  const { digest = "-", cluster, members = [], former = [], cas = [], renew_in_ms = 0, expiry, attempt } = json;
   const isValid =
     typeof digest === "string" &&
     isDigest(digest) &&
     typeof renew_in_ms === "number" &&
-    [members, cas].every((list) => Array.isArray(list) && list.every((each) => typeof each === "string")) &&
+    [members, former, cas].every((list) => Array.isArray(list) && list.every((each) => typeof each === "string")) &&
     (cluster === undefined || hasFields(cluster, "string", ["cluster_id"])) &&
     (expiry === undefined || hasFields(expiry, "number", ["warn_at", "expires_at"])) &&
     (attempt === undefined || hasFields(attempt, "number", ["from", "until", "failures"]));

@@ -33,7 +33,7 @@ export interface CertificateFacts {
 export interface ContextStorage {
   /** Tells this copy of the context from other copies of the same connection file. */
   readonly copyId: string;
-  /** Null if the context has been removed, or cannot be read at the moment. */
+  /** Null if the context has been removed, or cannot be read at the moment. Never throws. */
   read(): StoredContext | null;
   /**
    * Saves the result of `decide`, with no other change between the read and the write. Resolves to false if that result is

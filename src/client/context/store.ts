@@ -1,5 +1,5 @@
 /** Changes the contexts file, together with the files of each context, which are stored in a directory beside it. */
-import { lchownSync, readFileSync, rmdirSync, rmSync } from "node:fs";
+import { lchownSync, rmdirSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import {
   createPrivateDirectory,
@@ -9,15 +9,21 @@ import {
   syncUserDirectory,
 } from "../../lib/atomic_file.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { parseJson } from "../../lib/json.ts";
 import { canonicalPath, isSameFile } from "../../lib/same_file.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { orNull, wrapWriteErrors } from "../../lib/system_errors.ts";
 import type { TlsPaths } from "../../net/tls/credentials.ts";
 import { lockedError, lockFilesIn, lockPauseMs, tryLockFilesIn } from "../../runtime/file_lock.ts";
-import { contextDirectory, contextNamed, contextsFile, contextsVersion, readContexts } from "../contexts.ts";
+import {
+  contextDirectory,
+  contextNamed,
+  contextsFile,
+  contextsVersion,
+  readContexts,
+  readContextState,
+} from "../contexts.ts";
 import type { ConnectionSettings, Contexts, SavedContext, Variables } from "../contexts.ts";
-import { stateFileName, stateIn } from "./state.ts";
+import { stateFileName } from "./state.ts";
 import type { ContextChange } from "./storage.ts";
 
 type TlsFields = Pick<ConnectionSettings, "ca" | "cert" | "key">;
@@ -183,8 +189,7 @@ function removeFormerFiles(
 ): void {
   const first = directoryOf(env, name);
   const stateFile = join(first, stateFileName);
-  const state = after.contexts.has(name) ? orNull(() => readFileSync(stateFile)) : null;
-  const machine = state && stateIn(parseJson(state))?.machine;
+  const machine = after.contexts.has(name) ? readContextState({ env, name })?.machine : undefined;
   rmSync(stateFile, { force: true });
   orNull(() => rmdirSync(first)); // if the state was its only file
   for (const directory of importedDirectories(env, name, former).filter((each) => !isUsed(each, after))) {

@@ -1,0 +1,215 @@
+/** The keeper of a context against whole nodes in virtual time, and its decisions about members and clusters. */
+import { describe, expect, test } from "bun:test";
+import { Client } from "../../src/client/client.ts";
+import { ContextKeeper } from "../../src/client/context/keeper.ts";
+import { endpointsFor, resemblesMember } from "../../src/client/context/members.ts";
+import { sourceAmong } from "../../src/client/context/source.ts";
+import type { ContextChange, ContextStorage, StoredContext } from "../../src/client/context/storage.ts";
+import { HttpClient } from "../../src/client/http/client.ts";
+import { plainHttp } from "../../src/client/security.ts";
+import { type Platform, systemPlatform } from "../../src/runtime/platform.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { until } from "../helpers/until.ts";
+
+/** A context in memory, and the processes that use it. */
+class Machine implements ContextStorage {
+  readonly copyId = "copy";
+  context: StoredContext | null;
+  isFull = false;
+  /** The paths of all HTTP requests. */
+  readonly requests: string[] = [];
+  /** Runs when a process asks the cluster for its context. */
+  onAsk = (): void => undefined;
+  clockOffsetMs = 0;
+  private readonly platform: Platform = {
+    ...systemPlatform,
+    wallTime: () => systemPlatform.wallTime() + this.clockOffsetMs,
+    fetch: (url, request) => {
+      this.requests.push(new URL(url).pathname);
+      if (url.endsWith("/v1/context")) this.onAsk();
+      return systemPlatform.fetch(url, request);
+    },
+  };
+
+  constructor(endpoints: readonly string[]) {
+    this.context = { endpoints, ca: null, cert: null, key: null, state: null };
+  }
+
+  get askCount(): number {
+    return this.requests.filter((path) => path === "/v1/context").length;
+  }
+
+  read(): StoredContext | null {
+    return this.context;
+  }
+
+  async change(decide: (present: StoredContext) => ContextChange | null): Promise<boolean> {
+    const { context } = this;
+    const change = context && decide(context);
+    if (context === null || change === null) return false;
+    if (this.isFull) throw new Error("no space left on device");
+    this.context = { ...context, endpoints: change.endpoints ?? context.endpoints, state: change.state };
+    return true;
+  }
+
+  inspect(): never {
+    throw new Error("a context without TLS has no certificate");
+  }
+
+  async command(): Promise<void> {
+    const { platform } = this;
+    const keeper = this.newKeeper();
+    const deadline = platform.clock.now() + 5000;
+    const client = new HttpClient({ endpoints: keeper.endpoints ?? [], platform, deadline, keeper });
+    await client.call("GET /api/status", {}, "get the status");
+    await keeper.settle();
+  }
+
+  program(): { readonly client: Client; readonly keeper: ContextKeeper } {
+    const keeper = this.newKeeper();
+    const authentication = { security: plainHttp, authorization: null, clusterId: undefined, keeper };
+    return {
+      keeper,
+      client: new Client({ endpoints: keeper.endpoints ?? [] }, this.platform, undefined, authentication),
+    };
+  }
+
+  private newKeeper(): ContextKeeper {
+    return new ContextKeeper({ storage: this, platform: this.platform, security: plainHttp, authorization: null });
+  }
+}
+
+describe("a keeper", () => {
+  test("asks once for twenty commands, and costs later commands no request", () =>
+    inVirtualTime(async ({ cluster, follower }) => {
+      const machine = new Machine([follower.endpoint]);
+      await Promise.all(Array.from({ length: 20 }, () => machine.command()));
+      expect(machine.context?.endpoints.toSorted()).toEqual(cluster.nodes.map(({ endpoint }) => endpoint));
+      expect(machine.askCount).toBe(1);
+      machine.requests.length = 0;
+      await machine.command();
+      expect(machine.requests).toEqual(["/api/status"]);
+    }));
+
+  test("hears of a removal by a push, and tells the other processes of the machine", () =>
+    inVirtualTime(async ({ cluster, client: admin, world, other }) => {
+      const machine = new Machine(cluster.nodes.map(({ endpoint }) => endpoint));
+      const [connected, idle] = [machine.program(), machine.program()];
+      using client = connected.client;
+      using _idle = idle.client;
+      await client.put("a", "1");
+      await world.sleep(5000);
+      const heard: unknown[] = [];
+      idle.keeper.subscribe((changes) => void heard.push(changes));
+      machine.requests.length = 0;
+      await admin.admin.removeMember(other.id);
+      await until("the idle program hears of it", () => heard.length > 0);
+      expect(heard).toEqual([{ certificate: false, ca: false, endpoints: true }]);
+      expect(idle.keeper.endpoints).not.toContain(other.endpoint);
+      expect(machine.requests).toEqual(["/v1/context"]);
+    }));
+
+  test("of a program that never calls asks by its timer, past a dead host", () =>
+    inVirtualTime(async ({ cluster, follower, other }) => {
+      cluster.pause(other.id);
+      const machine = new Machine([other.endpoint, follower.endpoint]);
+      using _client = machine.program().client;
+      await until("the context has all members", () => machine.context?.endpoints.length === 3);
+      cluster.resume(other.id);
+    }));
+
+  test("saves no response into a context that was replaced or removed meanwhile", () =>
+    inVirtualTime(async ({ leader }) => {
+      for (const replacement of [new Machine(["elsewhere:5001"]).context, null]) {
+        const machine = new Machine([leader.endpoint]);
+        machine.onAsk = () => void (machine.context = replacement);
+        await machine.command();
+        expect(machine.askCount).toBe(1);
+        expect(machine.context).toBe(replacement);
+      }
+    }));
+
+  test("does not ask if it could not save the response, or if the node has no leader", () =>
+    inVirtualTime(async ({ cluster, follower }) => {
+      const machine = new Machine([follower.endpoint]);
+      machine.isFull = true;
+      await machine.command();
+      machine.isFull = false;
+      await cluster.loseLeader(follower.id);
+      await machine.command();
+      expect(machine.askCount).toBe(0);
+    }));
+
+  test("pauses after a failure, unless the clock was set back", () =>
+    inVirtualTime(async ({ cluster, follower }) => {
+      const machine = new Machine([follower.endpoint]);
+      machine.onAsk = () => cluster.pause(follower.id);
+      await machine.command();
+      expect(machine.context?.state?.attempt).toMatchObject({ failures: 1 });
+      machine.onAsk = () => undefined;
+      cluster.resume(follower.id);
+      await machine.command();
+      expect(machine.askCount).toBe(1);
+      machine.clockOffsetMs = -86_400_000;
+      await cluster.agreedLeader();
+      await machine.command();
+      expect(machine.context?.endpoints).toHaveLength(3);
+    }));
+
+  test("learns nothing from an unrelated cluster at its endpoints", () =>
+    inVirtualTime(async ({ leader }) => {
+      const machine = new Machine([leader.endpoint]);
+      await machine.command();
+      const { context } = machine;
+      if (!context?.state) throw new Error("the context has no state");
+      const cluster = { cluster_id: context.state.cluster?.cluster_id ?? "", lineage: "another" };
+      const before = (machine.context = { ...context, state: { ...context.state, cluster, digest: "older" } });
+      await machine.command();
+      expect(machine.context).toBe(before);
+    }));
+});
+
+describe("the endpoints of a context", () => {
+  const membership = { present: ["10.0.0.2:5001", "10.0.0.4:5001"], former: ["10.0.0.1:5001", "10.0.0.2:5001"] };
+
+  test("gain and lose members, and keep a proxy", () => {
+    const saved = ["https://tools.example.org:443/proa", "https://10.0.0.1:5001", "https://10.0.0.2:5001"];
+    expect(endpointsFor(saved, membership)).toEqual([saved[0] ?? "", "https://10.0.0.2:5001", "https://10.0.0.4:5001"]);
+  });
+
+  test("get no internal address if they name no member", () => {
+    expect(endpointsFor(["kv.example.org:5001"], membership)).toEqual(["kv.example.org:5001"]);
+  });
+
+  test("count as a vanished member only in the form of a member", () => {
+    const others = ["10.0.0.2:5001", "10.0.0.9:6001", "203.0.113.7:5001", "kv.example.org:5001", "10.0.0.9:5001/proa"];
+    expect(["10.0.0.9:5001", ...others].filter((each) => resemblesMember(each, membership.present))).toEqual([
+      "10.0.0.9:5001",
+    ]);
+  });
+});
+
+describe("the source of a context", () => {
+  const saved = ["a:1", "b:1", "c:1"];
+  const own = { cluster_id: "own", lineage: "family" };
+  const copy = { cluster_id: "copy", lineage: "family" };
+  const stranger = { cluster_id: "own", lineage: "other" };
+  const responding = (...clusters: readonly (typeof own)[]) =>
+    clusters.map((cluster, at) => ({ endpoint: saved[at] ?? "", cluster }));
+
+  test("is its own cluster while that responds, even beside a larger copy", () => {
+    expect(sourceAmong(responding(copy, copy, own), { own, saved })).toMatchObject({ endpoints: ["c:1"] });
+  });
+
+  test("is a restored cluster for good only at most endpoints, or after a recovery", () => {
+    expect(sourceAmong(responding(copy), { own, saved })?.isCertain).toBe(false);
+    expect(sourceAmong(responding(copy, copy), { own, saved })?.isCertain).toBe(true);
+    const recovered = { ...copy, recovered_from: ["own"] };
+    expect(sourceAmong(responding(recovered), { own, saved })?.isCertain).toBe(true);
+  });
+
+  test("is no unrelated cluster, and none at a tie", () => {
+    expect(sourceAmong(responding(stranger, stranger, stranger), { own, saved })).toBeNull();
+    expect(sourceAmong(responding(own, stranger), { own: undefined, saved })).toBeNull();
+  });
+});
