@@ -2,9 +2,8 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { changeContexts, withSavedContext } from "../../cli/client/context_store.ts";
+import { changeContexts, withSavedContext } from "../../src/client/context/store.ts";
 import { readContexts, withContext, type ConnectionSettings, type SavedContext } from "../../src/client/contexts.ts";
-import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { proa } from "./proa.ts";
 
@@ -12,8 +11,7 @@ const prod = { endpoints: ["https://a:1"], ca: "/ca", cert: "/c", key: "/k", use
 
 /** Returns whether the context is current. */
 function saveContext(env: Record<string, string>, name: string, saved: SavedContext): boolean {
-  const store = { env, runtime: { openSqlite } };
-  return changeContexts(store, (all) => withSavedContext(all, name, saved)).current === name;
+  return changeContexts(env, (all) => withSavedContext(all, name, saved)).current === name;
 }
 
 test("flags and variables override a context, whose secrets apply only to its cluster and user", () =>
@@ -23,15 +21,15 @@ test("flags and variables override a context, whose secrets apply only to its cl
     expect(saveContext(env, "test", { endpoints: ["t:1"], token: "t" })).toBe(false);
     expect(statSync(join(HOME, ".config/proa/contexts.json")).mode & 0o777).toBe(0o600);
     const resolved = (given: ConnectionSettings, name?: string) => withContext(given, { env, name });
-    const whole = { ...prod, context: "prod" };
+    const whole = { ...prod, context: "prod", kept: { name: "prod", hasOwnEndpoints: false } };
     expect(resolved({})).toEqual(whole);
     expect(resolved({ endpoints: ["a:1"], space: "x" })).toEqual({ ...whole, space: "x" });
     expect(resolved({ user: "eve" })).toEqual({ ...whole, user: "eve", password: undefined });
     expect(resolved({ token: "x" })).toEqual({ ...whole, user: undefined, password: undefined, token: "x" });
-    expect(resolved({ cert: "/eve" })).toEqual({ ...whole, cert: "/eve", key: undefined });
+    expect(resolved({ cert: "/eve" })).toEqual({ ...whole, cert: "/eve", key: undefined, kept: undefined });
     expect(resolved({ endpoints: ["b:1"] })).toEqual({ endpoints: ["b:1"] });
     expect(resolved({ endpoints: ["https://b:1"], ca: "/other" }).password).toBe(undefined);
-    expect(resolved({ endpoints: ["https://b:1"] })).toEqual({ ...whole, endpoints: ["https://b:1"] });
+    expect(resolved({ endpoints: ["https://b:1"] })).toEqual({ ...whole, endpoints: ["https://b:1"], kept: undefined });
     expect(resolved({ endpoints: ["b:1"] }, "test")).toEqual({ context: "test", endpoints: ["b:1"], token: "t" });
     expect(() => resolved({}, "constructor")).toThrow("does not exist");
   }));
