@@ -66,11 +66,6 @@ export const certificateMutants: readonly Mutant[] = [
     find: '(this.statusOf(certificate) !== "current" || this.isRemoved(certificate))',
     replace: "this.isRemoved(certificate)",
   }),
-  wholeMutant("certificates: a node that missed the end accepts old tokens", {
-    file: trust,
-    find: "return isRotating && authorization",
-    replace: "return false && authorization",
-  }),
   wholeMutant("certificates: a node confirms before it rejects old peers", confirmsEarly),
   wholeMutant("certificates: the connections of old peers stay open until the end", {
     file: maintenance,
@@ -99,8 +94,8 @@ export const certificateMutants: readonly Mutant[] = [
   }),
   wholeMutant("certificates: access tokens outlast their CA", {
     file: rotation,
-    find: "await endAccessTokens(call, [",
-    replace: "await changeRecords(call, [",
+    find: "return await endAccessTokens(call, [",
+    replace: "return await changeRecords(call, [",
   }),
   wholeMutant("certificates: join tokens outlast their CA", {
     file: rotation,

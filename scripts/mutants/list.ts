@@ -29,6 +29,7 @@ import { removalMutants } from "./removals.ts";
 import { repairMutants } from "./repair.ts";
 import { replicationMutants } from "./replication.ts";
 import { restartMutants } from "./restarts.ts";
+import { rotationGuardMutants } from "./rotation_guard.ts";
 import { sessionsMutants } from "./sessions.ts";
 import { slicesMutants } from "./slices.ts";
 import { snapshotsMutants } from "./snapshots.ts";
@@ -67,6 +68,7 @@ export const mutants: readonly Mutant[] = [
   ...transactionsMutants,
   ...usersMutants,
   ...certificateMutants,
+  ...rotationGuardMutants,
   ...expiryMutants,
   ...epochMutants,
   ...groupsMutants,

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { apiRoutes } from "../../src/api/routes.ts";
 import { writeToken } from "../../src/auth/tokens.ts";
+import type { Client } from "../../src/client/client.ts";
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { written } from "../../src/lib/byte_writer.ts";
 import { asProaError, ProaError } from "../../src/lib/errors.ts";
@@ -56,15 +57,27 @@ class Scene {
     return this.cluster.cryptography.issue(this.oldCa.key, "client", { commonName });
   }
 
+  /** A certificate of root that does not expire, for the key of another certificate. */
+  async forgeRootFor({ key }: KeyPair): Promise<KeyPair> {
+    const { cryptography } = this.cluster;
+    const validity = { from: new Date(0), until: new Date(2 ** 42) };
+    const request = { kind: "client", subject: { commonName: "root" }, validity } as const;
+    return { key, cert: await cryptography.signPublicKey(this.oldCa, cryptography.publicKeyOf(key), request) };
+  }
+
   forgeNode(id: number): KeyPair {
     const { cryptography, clusterId } = this.cluster;
     return cryptography.issue(this.oldCa.key, "node", memberSubject({ id, clusterId }, [`n${id}`]));
   }
 
-  async issue(user = "root"): Promise<KeyPair> {
+  async issue(user = "root", terms = {}): Promise<KeyPair> {
     const { cryptography } = this.cluster;
     const key = cryptography.newPrivateKey();
-    const { certificate } = await this.admin.issueCertificate({ user, public_key: cryptography.publicKeyOf(key) });
+    const { certificate } = await this.admin.issueCertificate({
+      user,
+      public_key: cryptography.publicKeyOf(key),
+      ...terms,
+    });
     return { key, cert: certificate };
   }
 
@@ -86,6 +99,11 @@ class Scene {
 
   async awaitEnd(): Promise<void> {
     await this.operator.awaitStatus("end the CA", (status) => status.previous === null && !status.waiting_for.length);
+  }
+
+  async readWhileCutOff(host: Host, client: Client): Promise<string> {
+    const reconnect = this.cluster.network.cuts.add(this.cluster.ids.map((from) => ({ from, to: host.id })));
+    return outcomeOf(client.get("key", { consistency: "stale" })).finally(reconnect);
   }
 
   /** Opens `/rpc`, and returns a function that sends encoded commands, as no client library would. */
@@ -285,7 +303,7 @@ describe.each([true, false])("during a rotation, with users enabled: %p", (hasUs
 
 test("the start of a rotation ends the tokens, and later tokens need no leader and outlast the end", () =>
   withCluster({}, async (scene) => {
-    const { cluster, leader, other } = scene;
+    const { leader, other } = scene;
     const old = scene.clientOf({}, { token: scene.forgeToken("user") });
     await old.on(other).put("key", "value");
     await scene.startRotation();
@@ -294,15 +312,13 @@ test("the start of a rotation ends the tokens, and later tokens need no leader a
 
     const { token } = await scene.admin.signIn({ user: "root", password: "root" });
     const { on } = scene.clientOf({}, { token });
-    const restore = cluster.network.cuts.add(cluster.ids.map((from) => ({ from, to: other.id })));
-    await on(other).get("key", { consistency: "stale" });
-    restore();
+    expect(await scene.readWhileCutOff(other, on(other))).toBe("served");
     await scene.rotate({ overlap_ms: 0 });
     await scene.awaitEnd();
     await on(other).admin.createJoinToken();
   }));
 
-test("a password lifts the limit of a certificate, and no user changes a password with a limited certificate", () =>
+test("a password or a recorded key lifts the limit, and a limited certificate changes no password", () =>
   withCluster({}, async (scene) => {
     const { other } = scene;
     await scene.admin.addUser({ name: "ada", password: "old" });
@@ -316,11 +332,24 @@ test("a password lifts the limit of a certificate, and no user changes a passwor
       outcomeOf(scene.clientOf(pair).on(other).admin.changeUser("ada", { password: "new" }));
     expect([await change(scene.forge("ada")), await change(root)]).toEqual(["FORBIDDEN", "served"]);
     // The record of a key vouches only for its own user.
-    const { cryptography } = scene.cluster;
-    const validity = { from: new Date(0), until: new Date(2 ** 42) };
-    const request = { kind: "client", subject: { commonName: "root" }, validity } as const;
-    const cert = await cryptography.signPublicKey(scene.oldCa, cryptography.publicKeyOf(recorded.key), request);
-    expect(await change({ cert, key: recorded.key })).toBe(limited);
+    expect(await change(await scene.forgeRootFor(recorded))).toBe(limited);
+  }));
+
+test("a token lifts no limit while users are disabled", () =>
+  withCluster({ hasUsers: false }, async (scene) => {
+    await scene.startRotation();
+    const { admin } = scene.clientOf(scene.forge(), { token: "any.token" }).on(scene.other);
+    expect(await outcomeOf(admin.createJoinToken())).toBe(limited);
+  }));
+
+test("a recorded key is limited once its record has expired", () =>
+  withCluster({}, async (scene) => {
+    const pair = await scene.forgeRootFor(await scene.issue("root", { lifetime_ms: 5000 }));
+    const { admin } = scene.clientOf(pair).on(scene.other);
+    await scene.startRotation();
+    await admin.users();
+    await scene.cluster.sleep(5000);
+    expect(await outcomeOf(admin.users())).toBe(limited);
   }));
 
 test.each([{ overlap_ms: hourMs }, {}])(
@@ -350,6 +379,7 @@ test("a rotation below level 10 limits nothing and ends the tokens at its end", 
     const token = scene.clientOf({}, { token: scene.forgeToken("user") }).on(scene.other);
     await scene.startRotation();
     for (const { admin } of [token, scene.clientOf(scene.forge()).on(scene.other)]) await admin.createJoinToken();
+    expect(await scene.readWhileCutOff(scene.other, token)).not.toBe("served");
     await scene.rotate({ overlap_ms: 0 });
     await scene.awaitEnd();
     expect(await outcomeOf(token.admin.createJoinToken())).toBe("UNAUTHORIZED");
