@@ -87,6 +87,18 @@ test("the old CA ends a few seconds after the last machine has presented a new c
     expect([await hasEndedAfter(4000), await hasEndedAfter(1000)]).toEqual([false, true]);
   }));
 
+test("a holder has the serial number of the list, and is renewable only if its key is recorded", () =>
+  withRotation(async ({ call, old, list, rotate }) => {
+    await list();
+    await list({ serial: "0B".repeat(16), keyId: "k", lifetimeMs: dayMs, renewedAt: start, machines: [on("a", old)] });
+    await rotate();
+    const [first, second] = (await listCertificates(call)).certificates;
+    expect((await readCa(call)).held_by).toMatchObject([
+      { serial: first.serial, renewable: false },
+      { serial: second.serial, renewable: true },
+    ]);
+  }));
+
 test("a copy of a host's certificate, and a renewal that was never presented, hold up the old CA", () =>
   withRotation(async ({ old, list, rotate, holders }) => {
     await list({ host: { node: 1, clusterId: "", keyId: "" }, machines: [on("laptop", old)] });

@@ -198,7 +198,8 @@ const storeRevoked = operation<StoredCertificate, Certificate>({
     // The write has no condition, so that no renewal can delay it.
     const commands = revocationCommands(revocationChanges(context, records, revoked));
     const batch = { kind: "write", consistency: "linearizable", ...commands } as const;
-    if ((await submit(call, batch, readResult)).status !== "ok") throw fullError("the cluster records are full");
+    if ((await submit(call, batch, readResult)).status !== "ok")
+      throw fullError(context, "the cluster records are full");
     return certificateJson(revoked, context);
   },
 });
@@ -218,7 +219,8 @@ function revocationChanges(
   const others = revokedIn(records).filter((one) => !isTarget(one));
   // Revocations are deleted only to make room, so that a wrong clock rarely gets the chance to undo one.
   const ended = others.length < certificatesMax ? [] : others.filter(obsolescenceTest(context));
-  if (others.length - ended.length >= certificatesMax) throw fullError(`${certificatesMax} certificates are revoked`);
+  if (others.length - ended.length >= certificatesMax)
+    throw fullError(context, `${certificatesMax} certificates are revoked`);
   return [
     ...replaced.map(deleteChange),
     ...ended.flatMap((one) => revocationRecords(one, "delete")),
@@ -243,9 +245,13 @@ function obsolescenceTest(context: ServiceContext): (revoked: StoredCertificate)
   };
 }
 
-function fullError(reason: string): ProaError {
+/** A rotation without a deadline would renew the certificate instead of ending it. */
+function fullError({ node, platform }: ServiceContext, reason: string): ProaError {
+  const oldest = ownCasIn(node.records).at(-1);
+  const replace = oldest === undefined ? undefined : platform.cryptography.fingerprintOf(oldest);
+  const rotation = [", or end the CA, which locks out every client: ", rotationCommand({ replace, overlapMs: 0 })];
   return new ProaError("TOO_LARGE", `Cannot ${revoking}: ${reason}`, {
-    hint: ["delete the user, or replace the CA: ", rotationCommand()],
+    hint: ["delete the user", ...(oldest === undefined ? [", or replace the CA"] : rotation)],
   });
 }
 

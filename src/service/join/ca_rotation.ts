@@ -35,6 +35,8 @@ import { assert } from "../../lib/assert.ts";
 import { invalidRequest, nullIfFailed, ProaError } from "../../lib/errors.ts";
 import type { ServiceContext } from "../context.ts";
 import { hasCertificate, isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt } from "./ca_adoption.ts";
+import { newestSerialOf } from "../access/certificate_json.ts";
+import { isRenewable } from "../access/certificate_records.ts";
 import { hasRenewingClients, type Holder, holdersOf } from "./ca_holders.ts";
 import { rotationNeedsUpgradeError } from "../../api/rotation_level.ts";
 import { isoText } from "../../lib/moment.ts";
@@ -261,9 +263,14 @@ function endJson(
 }
 
 function holderJson({ certificate, machine, expiresAt }: Holder): NonNullable<Json<"caStatus">["held_by"]>[number] {
-  const { serial, name = "", host, lifetimeMs, machines = [] } = certificate;
-  const renewable = host === undefined && lifetimeMs !== null;
-  return { serial, name, machine, renewable, shared: machines.length > 1, expires_at: isoText(expiresAt) };
+  return {
+    serial: newestSerialOf(certificate),
+    name: certificate.name ?? "",
+    machine,
+    renewable: isRenewable(certificate),
+    shared: (certificate.machines ?? []).length > 1,
+    expires_at: isoText(expiresAt),
+  };
 }
 
 function authorityToRotate({ records }: NodeService): Authority {
