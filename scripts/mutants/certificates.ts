@@ -36,8 +36,8 @@ export const certificateMutants: readonly Mutant[] = [
   }),
   holderMutant("a rotation does not wait for a connection file", "that no machine has presented", {
     file: holders,
-    find: "machines?.length === 0",
-    replace: "!machines?.length",
+    find: "if (host !== undefined) return",
+    replace: "if (host !== undefined || !machines) return",
   }),
   holderMutant("a plain rotation drops the deadline of an overlap", "an overlap is a deadline", {
     file: rotation,
