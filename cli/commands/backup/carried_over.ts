@@ -37,7 +37,8 @@ export function noteCarriedOver(store: Store, clusterId: string, output: Context
   if (ca !== null && output.mode === "table")
     err(
       `proa: warning: the new cluster trusts only the CA ${ca.name} (${ca.fingerprint.slice(0, 16)}…), the newest in this data, so clients with an earlier CA need a new context. ` +
-        `If a later rotation has ended that CA, its certificates work again: once the cluster runs, replace the CA with ${rotationLine(clusterId)}\n`,
+        `Certificates work again if a later revocation, removal of a user or rotation has ended them. ` +
+        `Once the cluster runs, first repeat those revocations and removals, because a rotation renews every valid certificate. Then replace the CA with ${rotationLine(clusterId)}\n`,
     );
 }
 
