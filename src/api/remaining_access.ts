@@ -25,7 +25,7 @@ export function remainingAccessHints({
     );
   if (password === true && name !== null)
     hints.push([
-      `the user ${name} still has a password, which the holder of the certificate may have set; change it, which also ends its tokens: `,
+      `the user ${name} still has a password; if the holder of the certificate may know it, change it, which also ends its tokens: `,
       proa`user passwd ${operandWords([name])}`,
     ]);
   if (certificates.length > 0) {

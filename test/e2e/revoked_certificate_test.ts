@@ -23,7 +23,7 @@ test(
     await a.connect().put("k", "v");
     await a.admin.addUser({ name: "ada", password: null, roles: ["root"] });
     for (const name of ["lost", "kept"]) {
-      await a.ok(`proa context export ${c.home}/${name}.json --for ada --days 2`);
+      await a.ok(`proa context export ${c.home}/${name}.json --for ada --days 2 --no-renew`);
       await c.ok(`proa context import ${name}.json --name ${name}`);
     }
     await until("both hosts are listed", async () => (await b.admin.certificates()).certificates.length === 4);
@@ -67,7 +67,7 @@ test(
     await c.fails(`proa get k --context lost -e ${a.service}`, 8, "was revoked");
     const list = await c.ok(`proa cert ls --context kept -e ${a.service}`);
     expect(list).toMatch(new RegExp(`${lost?.serial}\\s+ada\\s.*revoked`));
-    expect(list).toMatch(new RegExp(`${kept?.serial}\\s+ada\\s.*valid`));
+    expect(list).toMatch(new RegExp(`${kept?.serial}\\s+ada\\s.*expiring`));
   }),
 );
 
@@ -120,6 +120,6 @@ test.skipIf(lacking !== null)(
     } finally {
       await client.close();
     }
-    expect(await a.ok(proa("cert ls"))).toMatch(/^8001\s+app\s.*revoked$/m);
+    expect(await a.ok(proa("cert ls"))).toMatch(/^8001\s+app\s.*revoked /m);
   }),
 );

@@ -108,16 +108,17 @@ const ls = command({
   readsOnly: true,
   summary: "List the client certificates that the cluster knows",
   description:
-    "Lists the certificates from proa context export --for, those of root on the nodes' hosts, and all revoked certificates, until they expire. " +
+    "Lists the certificates from proa context export, those of root on the nodes' hosts, and all revoked certificates, until they expire. " +
+    "Each line stands for a key, and shows its newest certificate and the machines that renew it. During a rotation, STATE shows which certificates hold the old CA. " +
     "A certificate that was signed offline, as by proa cert client, is valid without being listed.",
-  examples: [{ command: "proa cert ls", description: "serial numbers, users and expiry times" }],
+  examples: [{ command: "proa cert ls", description: "serial numbers, users, expiry times and machines" }],
 });
 
 const revoke = command({
   path: ["cert", "revoke"],
   summary: "Revoke a client certificate",
   description:
-    "All nodes reject the certificate, also on open connections. Its user, and the user's password, tokens and other certificates stay valid, and a warning names them. " +
+    "All nodes reject the certificate with its earlier and later renewals, also on open connections. Its user, and the user's password, tokens and other certificates stay valid, and a warning names them. " +
     "A certificate that proa cert ls does not list needs its file. A revocation cannot be undone.",
   args: {
     certificate: required(

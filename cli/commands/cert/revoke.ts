@@ -1,27 +1,24 @@
-/** `proa cert ls` and `proa cert revoke`: the client certificates that a cluster knows. */
+/** `proa cert revoke`: ends a client certificate and its renewals. */
 import { existsSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { adminOf } from "../../client/admin.ts";
-import { tlsPathsOf } from "../../client/security.ts";
+import { isHostCertificate, tlsPathsOf } from "../../client/security.ts";
 import { connectedText } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { warn } from "../../output/output.ts";
-import { table } from "../../output/table.ts";
 import type { RequestOf } from "../index.ts";
 import { remainingAccessHints } from "../../../src/api/remaining_access.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { connectionJson } from "../../../src/lib/connection_text.ts";
 import { proa, ProaError, asProaError } from "../../../src/lib/errors.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
-import { formatInstant } from "../../../src/lib/moment.ts";
 import { readFileOrPipe, readOnce } from "../../../src/lib/pipes.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 import { decodeText } from "../../../src/lib/text_encoding.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import { readPemFile, splitPem, tlsError } from "../../../src/net/tls/pem.ts";
-import { normalSerial, parseSerial, type TypedSerial } from "../../../src/net/tls/serial_number.ts";
+import { firstSerialOf, normalSerial, parseSerial, type TypedSerial } from "../../../src/net/tls/serial_number.ts";
 import { certificateCount, chainOf, findBySerial, findLeaf } from "../../../src/service/access/certificate_lookup.ts";
 import { x509Cryptography } from "../../../src/service/join/cryptography.ts";
 import { lookUpHosts, withKnownHosts } from "../../client/node_hosts.ts";
@@ -35,22 +32,6 @@ const revoking = "revoke the certificate";
 /** How long the command waits for the node on this host to replace the certificate that it uses. */
 const replacementMsMax = 3000;
 
-export async function listCertificates(_request: unknown, context: Context): Promise<void> {
-  const response = await adminOf(context).certificates();
-  const rows = response.certificates.map(({ serial, name, node, expires_at, revoked_at }) => [
-    serial,
-    name ?? "-",
-    node === null ? "-" : String(node),
-    expires_at ?? "-",
-    revoked_at === null ? "valid" : "revoked",
-  ]);
-  context.output.result(response, () => table(["SERIAL", "USER", "NODE", "EXPIRES", "STATE"], rows));
-  for (const { serial, name, expires_at } of response.expiring ?? [])
-    context.output.note(
-      `${label(serial, name)} has no successor; its expiry is ${formatInstant(new Date(expires_at ?? 0))}`,
-    );
-}
-
 export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, context: Context): Promise<void> {
   const { output } = context;
   const { request, description } = await targetOf(certificate, context);
@@ -61,7 +42,7 @@ export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, con
   output.confirmation(revoked, `ok revoked ${label(serial, name)}`);
   for (const hint of remainingAccessHints(revoked)) warn(connectedText(hint, context));
   if (node === null) return;
-  const effect = `node ${node} replaces the certificate and key of root on its host; exported copies stay revoked`;
+  const effect = `node ${node} replaces the certificate and key of root on its host`;
   output.note(withKnownHosts(effect, context));
   await awaitReplacement(serial, context);
 }
@@ -73,7 +54,9 @@ async function targetOf(argument: string, context: Context): Promise<Target> {
   if (typed !== null) {
     const match = await findListed(typed, context);
     const request = { serial: match === null ? argument : `0x${match.serial}` };
-    return { request, description: label((match ?? typed.hexadecimal).serial, match?.name ?? null) };
+    const count = match?.machines?.length ?? 0;
+    const machines = count === 0 ? "" : `, which ${count === 1 ? "one machine uses" : `${count} machines use`},`;
+    return { request, description: label((match ?? typed.hexadecimal).serial, match?.name ?? null) + machines };
   }
   throw new ProaError("USAGE", `Cannot revoke ${JSON.stringify(argument)}: it is neither a file nor a serial number`, {
     hint: ["find the serial number with: ", proa`cert ls`],
@@ -111,7 +94,7 @@ function targetOfFile(path: string): Target {
 }
 
 /** The confirmation names the certificate's user. Null if this user may not see the list. */
-async function findListed(typed: TypedSerial, context: Context): Promise<ReturnType<typeof findBySerial> | null> {
+async function findListed(typed: TypedSerial, context: Context): Promise<Json<"clientCertificate"> | null> {
   const list = await adminOf(context)
     .certificates()
     .catch((error: unknown) => {
@@ -119,8 +102,15 @@ async function findListed(typed: TypedSerial, context: Context): Promise<ReturnT
       return null; // the node denies the revocation too, and audits that attempt
     });
   if (list === null) return null;
+  // The list has only the newest renewal of each certificate.
+  const first = (serial: string): string => firstSerialOf(serial) ?? serial;
+  const renewal = list.certificates.find(
+    ({ serial, renewable }) => renewable !== undefined && first(serial) === first(typed.hexadecimal.serial),
+  );
+  if (renewal !== undefined) return renewal;
   const known = list.certificates.map(({ serial, name }) => ({ serial, ...(name !== null && { name }) }));
-  return findBySerial(revoking, typed, known);
+  const match = findBySerial(revoking, typed, known);
+  return list.certificates[known.indexOf(match)] ?? null;
 }
 
 function label(serial: string, name: string | null): string {
@@ -130,7 +120,7 @@ function label(serial: string, name: string | null): string {
 /** The next command on this host would otherwise race with the node. */
 async function awaitReplacement(serial: string, context: Context): Promise<void> {
   const path = tlsPathsOf(context)?.cert ?? null;
-  if (path === null || !existsSync(join(dirname(path), "member.json"))) return;
+  if (path === null || !isHostCertificate(path)) return;
   const isRevoked = (): boolean => normalSerial(parseCertificate(certificateIn(path), path).serialNumber) === serial;
   for (const deadline = performance.now() + replacementMsMax; isRevoked(); await sleep(50))
     if (performance.now() > deadline) return warn("commands on this host fail until its node runs and has caught up");

@@ -15,6 +15,7 @@ import { certificateOf } from "../../../src/net/tls/explain.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
 import { certificateDetails, parseCertificate, type CertificateDetails } from "../../../src/net/tls/inspect.ts";
 import { readPemFile, tlsError } from "../../../src/net/tls/pem.ts";
+import { normalSerial } from "../../../src/net/tls/serial_number.ts";
 import { findRefusal } from "../../../src/net/tls/trial_handshake.ts";
 import { formatInstant } from "../../../src/lib/moment.ts";
 
@@ -134,13 +135,14 @@ function jsonOf({ source, facts, problem }: CertificateInfo): Readonly<Record<st
 }
 
 function textOf({ source, facts, problem }: CertificateInfo): string {
-  const { name, issuer, isCa, alternativeNames, until, usages, fingerprint } = facts;
+  const { name, issuer, isCa, alternativeNames, until, usages, serialNumber, fingerprint } = facts;
   const rows = [
     ["of", name],
     ["for", isCa ? "a certificate authority (CA)" : purposeOf(usages)],
     ["hosts", alternativeNames.map((host) => host.replace(/^(?:DNS|IP):/, "")).join(", ")],
     ["signed by", issuer],
     ["expires", formatInstant(until)],
+    ["serial", normalSerial(serialNumber)],
     ["sha256", fingerprint],
     ["problem", problem?.message ?? null],
   ] as const;

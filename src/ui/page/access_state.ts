@@ -27,6 +27,8 @@ export const viewer = signal<Loaded<Viewer>>(notLoaded);
 /** For a user who is not root: only that user and that user's roles. */
 export const policy = signal<Loaded<Policy>>(notLoaded);
 export const certificates = signal<Loaded<Json<"clientCertificates">>>(notLoaded);
+/** The certificates that hold up a rotation of the CA. */
+export const caHolders = signal<NonNullable<Json<"caStatus">["held_by"]>>([]);
 export const joinTokens = signal<Loaded<Json<"joinTokens">>>(notLoaded);
 /** Whether the connected node uses TLS; null if that is unknown. */
 export const hasTls = signal<boolean | null>(null);
@@ -63,6 +65,7 @@ export function watchAccess(): () => void {
     visit++; // another user may sign in
     viewer.value = policy.value = certificates.value = joinTokens.value = notLoaded;
     hasTls.value = null;
+    caHolders.value = [];
   };
 }
 
@@ -111,7 +114,15 @@ export async function readCredentials(): Promise<void> {
   await Promise.all([
     load(certificates, api.call("GET /v1/certificates", {})),
     load(joinTokens, api.call("GET /v1/join/tokens", {})),
+    readCaHolders(),
   ]);
+}
+
+/** A cluster with the operator's CA rejects the request. After any other failure, the previous holders stay. */
+async function readCaHolders(): Promise<void> {
+  const started = visit;
+  const response = await api.call("GET /v1/ca", {});
+  if (started === visit && response.ok) caHolders.value = response.value.held_by ?? [];
 }
 
 /** Keeps the previous value if the request fails. Returns whether it has succeeded. */

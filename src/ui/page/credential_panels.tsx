@@ -1,12 +1,13 @@
 /** The lists of client certificates and of join tokens, and their revocation. The page never has their secrets. */
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { certificateKey, type CertificateRow, certificateRows } from "../../api/certificate_list.ts";
 import { remainingAccessHints } from "../../api/remaining_access.ts";
 import type { Json } from "../../api/types.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
 import { proa, type SuggestedCommand } from "../../lib/errors.ts";
 import { AccessList } from "./access_list.tsx";
-import { certificates, joinTokens, policy, policyStaleness, readCredentials } from "./access_state.ts";
+import { caHolders, certificates, joinTokens, policy, policyStaleness, readCredentials } from "./access_state.ts";
 import * as api from "./api.ts";
 import { CommandLine, connectedText } from "./command_line.tsx";
 import { useFormFocus } from "./form.tsx";
@@ -27,12 +28,11 @@ export function CertificatesPanel(): JSX.Element {
   const [revocation, setRevocation] = useState<Revocation | null>(null);
   const [revoked, setRevoked] = useState<Json<"revokedCertificate"> | null>(null);
   const { value, failure } = certificates.value;
-  const expiring = new Set(value?.expiring?.map(keyOf));
-  const items = value && [...(value.expiring ?? []), ...value.certificates.filter((one) => !expiring.has(keyOf(one)))];
-  const row = (certificate: Json<"clientCertificate">): JSX.Element => {
+  const items = value && certificateRows(value, caHolders.value, Date.now());
+  const row = ({ certificate, state, renewal, machines }: CertificateRow): JSX.Element => {
     const { serial, name, node, expires_at: expiresAt, revoked_at: revokedAt } = certificate;
     return (
-      <tr key={keyOf(certificate)} data-certificate={serial}>
+      <tr key={certificateKey(certificate)} data-certificate={serial}>
         <td class="who">
           {name === null ? <span class="dim">unknown user</span> : displayName(name)}
           {node !== null && (
@@ -41,7 +41,11 @@ export function CertificatesPanel(): JSX.Element {
           <p class="mono dim">{serial}</p>
         </td>
         <td data-label="expires">{expiresAt === null ? "–" : dateTime(Date.parse(expiresAt))}</td>
-        <td data-label="state">{stateOf(certificate, expiring.has(keyOf(certificate)))}</td>
+        <td data-label="state">{stateOf(certificate, state)}</td>
+        <td data-label="renewal">
+          {renewal ?? "–"}
+          {machines !== null && <p class="dim">{displayName(machines)}</p>}
+        </td>
         <td class="action">
           {revokedAt === null && (
             <RevokeButton revocation={certificateRevocation(certificate, setRevoked)} ask={setRevocation} />
@@ -56,8 +60,10 @@ export function CertificatesPanel(): JSX.Element {
       command={proa`cert ls`}
       items={items}
       failure={failureOf(value, failure)}
-      columns={["Issued to", "Expires", "State", ""]}
-      textOf={({ serial, name }) => `${serial}\n${name ?? ""}`}
+      columns={["Issued to", "Expires", "State", "Renewal", ""]}
+      textOf={({ certificate: { serial, name, machines = [] }, state }) =>
+        [serial, name, state, ...machines.map((machine) => machine.name)].join("\n")
+      }
       row={row}
       emptyText="The cluster knows no client certificates."
     >
@@ -77,17 +83,16 @@ export function CertificatesPanel(): JSX.Element {
   );
 }
 
-function keyOf({ serial, issuer }: Json<"clientCertificate">): string {
-  return `${serial} ${issuer}`;
-}
-
-function stateOf({ expires_at, revoked_at }: Json<"clientCertificate">, isExpiring: boolean): JSX.Element | string {
-  if (revoked_at !== null) return <span class="warning">revoked {dateTime(Date.parse(revoked_at))}</span>;
-  if (!isExpiring || expires_at === null) return "valid";
-  const remainingMs = Date.parse(expires_at) - Date.now();
+function stateOf(
+  { expires_at: expiresAt, revoked_at: revokedAt }: Json<"clientCertificate">,
+  state: CertificateRow["state"],
+): JSX.Element | string {
+  if (state === "valid") return state;
+  if (revokedAt !== null) return <span class="warning">revoked {dateTime(Date.parse(revokedAt))}</span>;
+  if (state !== "expiring" && state !== "expired") return <span class="warning">{state}</span>;
   return (
     <span class="warning">
-      {remainingMs < 0 ? "expired" : "expires"} {relativeTimeText(remainingMs)}, no successor
+      {state === "expired" ? "expired" : "expires"} {relativeTimeText(Date.parse(expiresAt ?? "") - Date.now())}
     </span>
   );
 }
@@ -96,10 +101,10 @@ function certificateRevocation(
   { serial, name, node }: Json<"clientCertificate">,
   onRevoked: (revoked: Json<"revokedCertificate">) => void,
 ): Revocation {
-  const replacement = named(` Node ${node} replaces the certificate on its host, but exported copies stay revoked.`);
+  const replacement = named(` Node ${node} replaces the certificate on its host.`);
   return {
     subject: `the certificate ${serial}${name === null ? "" : ` of ${displayName(name)}`}`,
-    consequence: `Every node will reject the certificate and close its connections.${node === null ? "" : replacement}`,
+    consequence: `Every node will reject the certificate and its renewals, and close their connections.${node === null ? "" : replacement}`,
     command: proa`cert revoke ${serial}`,
     async send() {
       const response = await api.call("POST /v1/certificates/revocations", { body: { serial: `0x${serial}` } });
