@@ -165,7 +165,7 @@ export async function renewalSteps({ globals, env }: Context): Promise<readonly 
   const { context: name, connection, tls } = globals;
   if (connection !== undefined && tls?.inline !== undefined) {
     const { file, command } = await exportCommand(connection, () => tls.inline?.cert);
-    return ["run on a host: ", `${command}; store the content of ${file} in ${connectionVariable}`];
+    return ["run as root, such as on a host: ", `${command}; store the content of ${file} in ${connectionVariable}`];
   }
   const saved = name === undefined ? undefined : readContexts(env).contexts.get(name);
   if (name === undefined || saved === undefined) return null;
@@ -173,7 +173,7 @@ export async function renewalSteps({ globals, env }: Context): Promise<readonly 
   if (!usesImportedFiles(env, name, connectionSettings(globals, env))) return null;
   const { file, command } = await exportCommand(saved, () => saved.cert && readFileSync(saved.cert, "utf8"));
   return [
-    "run on a host: ",
+    "run as root, such as on a host: ",
     `${command}; copy the file, and run here: `,
     proa`context import ${file} --replace --name ${name}`,
   ];
@@ -185,10 +185,7 @@ async function exportCommand(
 ): Promise<{ readonly file: string; readonly command: string }> {
   const user = saved.user ?? (await ownerOf(readCertificate));
   const file = `${user.replaceAll(/[^\w@.]/g, "_")}.json`;
-  const options = [
-    ...(user === "root" ? [] : optionWords("for", user)),
-    ...(saved.space ? ["--space", saved.space] : []),
-  ];
+  const options = [...optionWords("for", user), ...(saved.space ? ["--space", saved.space] : [])];
   return { file, command: `proa context export ${quoteLine([file, ...options])}` };
 }
 

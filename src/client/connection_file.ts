@@ -15,6 +15,8 @@ export interface Connection {
   readonly space?: string | undefined;
   readonly user?: string | undefined;
   readonly password?: string | undefined;
+  /** Whether the cluster renews `cert`, for messages. Only the export that has issued `cert` knows it. */
+  readonly renewable?: boolean | undefined;
   /** This and the following fields are PEM. */
   readonly ca?: string | undefined;
   readonly cert?: string | undefined;
@@ -27,8 +29,10 @@ const version = 1;
 const pathLengthMax = 260;
 const pemBlock = /-----BEGIN [^]*?-----END [A-Z0-9 ]+-----/;
 
-export function connectionText({ name, endpoints, space, user, password, ca, cert, key }: Connection): string {
-  return `${JSON.stringify({ format, version, name, endpoints, space, user, password, ca, cert, key }, null, 2)}\n`;
+export function connectionText(connection: Connection): string {
+  const { name, endpoints, space, user, password, ca, cert, key, renewable } = connection;
+  const fields = { format, version, name, endpoints, space, user, password, ca, cert, key, renewable };
+  return `${JSON.stringify(fields, null, 2)}\n`;
 }
 
 /**
@@ -66,6 +70,7 @@ export function parseConnection(text: string, action: string): Connection {
     ca: pem("ca"),
     cert: pem("cert"),
     key: pem("key"),
+    renewable: typeof fields["renewable"] === "boolean" ? fields["renewable"] : undefined,
   };
   const { cert, key } = connection;
   if ((cert === undefined) !== (key === undefined)) throw invalid('it must have both "cert" and "key", or neither');

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { checkCertificates } from "../../cli/commands/context/connection_details.ts";
+import { checkCertificates, serialOf } from "../../cli/commands/context/connection_details.ts";
 import { connectionText, parseConnection } from "../../src/client/connection_file.ts";
 import { readContexts, type Variables } from "../../src/client/contexts.ts";
 import { optionsFromEnvironment } from "../../src/client/environment.ts";
@@ -11,6 +11,8 @@ import { desertedEndpoint, ok, readyNode, withServers } from "../client/foreign_
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { commandsWith, proa as inProcess } from "./in_process.ts";
 import { proa } from "./proa.ts";
+import { newPrivateKey, publicKeyOf } from "../../src/net/tls/keys.ts";
+import { newAuthority, signPublicKey } from "../../src/net/tls/issue.ts";
 import { asContextName, isContextName } from "../../src/lib/context_name.ts";
 
 /** Its key belongs to no cluster. */
@@ -197,6 +199,45 @@ test("a replacement renews only a context of the same cluster, and keeps its spa
     }
     await replace({ ...hosts("adf"), space: "default" });
     expect(saved().contexts.get("ada@proa")?.space).toBe("default");
+  }));
+
+test("an import never installs an expired certificate, or an older one of the same key", () =>
+  inTempDirectory(async (HOME) => {
+    const run = commandsWith({ cwd: HOME, env: { HOME } });
+    const ca = await newAuthority("ca");
+    const fileOf = async (key: string, [from, until]: readonly number[], host: string): Promise<typeof connection> => {
+      const [start, end] = [from, until].map((days) => new Date(Date.now() + days * 86_400_000));
+      const request = {
+        kind: "client",
+        subject: { commonName: "ada" },
+        validity: { from: start, until: end },
+      } as const;
+      const cert = await signPublicKey(ca, publicKeyOf(key), request);
+      return { name: "ada", endpoints: [`https://${host}:5001`], ca: ca.cert, cert, key, renewable: true };
+    };
+    const replace = (file: typeof connection) => run("proa context import - --replace", connectionText(file));
+    const saved = () => {
+      const { cert = "", endpoints } = readContexts({ HOME }).contexts.get("ada") ?? {};
+      return { cert: readFileSync(cert, "utf8"), endpoints };
+    };
+    const [key, otherKey] = [newPrivateKey(), newPrivateKey()];
+    const [first, renewed] = [await fileOf(key, [-9, -1], "a"), await fileOf(key, [-5, 3], "b")];
+    expect(await replace(first)).toMatch(/the certificate of ada expired on .*--for ada\nexit 8$/s);
+    expect(readContexts({ HOME }).contexts.size).toBe(0);
+
+    expect(await replace(renewed)).toContain("(renewable)");
+    const repeated = await replace(first);
+    expect(repeated).toContain("keeps its newer certificate");
+    expect(repeated).not.toContain("revoke");
+    expect(await replace(await fileOf(otherKey, [-2, -1], "b"))).toEndWith("exit 8");
+    expect(renewed).toMatchObject(saved());
+
+    const other = await fileOf(otherKey, [-8, 1], "b");
+    const revocation = (file: typeof connection): string => `proa cert revoke ${serialOf(file.cert ?? "")}`;
+    expect(await run("proa context import -", connectionText(other))).toContain(revocation(other));
+    expect(await replace(other)).toContain(revocation(renewed));
+    expect(other).toMatchObject(saved());
+    expect(await run("proa context rm ada --yes")).toContain(revocation(other));
   }));
 
 test("the contexts of different users have different names", () => {

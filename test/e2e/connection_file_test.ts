@@ -47,16 +47,12 @@ test(
     await laptop.ok(`HOME=${a.home} ${onHost} && ${here} && proa get x`);
     expect(await laptop.ok("proa whoami")).toContain("ada");
 
-    await b.ok(
-      `proa context add ada -e ${b.service} --ca ${pki}/ca.crt; mkdir own; cp ${pki}/ca.crt ${pki}/root.* own`,
-    );
-    await b.fails("proa context export --for ada --ca own/ca.crt", 2, "proa user passwd ada");
+    await b.ok(`proa context add ada -e ${b.service} --ca ${pki}/ca.crt`);
     await a.admin.changeUser("ada", { password: "secret" });
     const fields = async (flags: string): Promise<string> =>
       Object.keys(JSON.parse(await b.ok(`proa context export ${flags}`)) as object)
         .slice(4)
         .join();
-    expect(await fields("--for ada --ca own/ca.crt")).toBe("user,ca");
     expect(await fields("--context ada --user ada:secret")).toBe("user,ca");
     expect(await fields("--context ada --user ada:secret --with-password")).toBe("user,password,ca");
 
@@ -130,6 +126,7 @@ test.skipIf(noOtherUser !== null)(
     // Without this capability, root cannot restrict the file of another user.
     await a.fails("setpriv --bounding-set -fowner proa context export >shared.json", 2, "other users can read");
     expect(await a.ok("cat shared.json")).toBe("");
+    expect((await a.admin.certificates()).certificates.filter(({ node }) => node === null)).toEqual([]);
   }),
 );
 
@@ -196,7 +193,11 @@ test(
     expect(await output("proa get a --space none", 2)).toMatch(/proa space create none --cluster-id \S+$/m);
     expect(await output("proa auth token", 2)).toContain("not a client certificate");
     expect(await output("proa doctor", 7)).toMatch(/ --for ada --space shop; store .* in PROA_CONNECTION/);
-    expect(JSON.parse(await job.ok("proa context export"))).toEqual({ ...JSON.parse(file), name: "proa" });
+    expect(JSON.parse(await job.ok("proa context export"))).toEqual({
+      ...JSON.parse(file),
+      name: "proa",
+      renewable: undefined,
+    });
     expect(await output(`proa whoami --cert ${a.home}/${pki}/root.crt`)).not.toContain("ada");
     const [{ name }] = JSON.parse(await a.ok("proa context ls --json")).contexts;
     expect(await output(`echo whoami | HOME=${a.home} proa shell --context ${name}`)).not.toContain("ada");

@@ -127,6 +127,9 @@ test.skipIf(obstacle !== null)(
     await first.ok(`${old} space create team && ${old} kv put --space team kept yes`);
     await first.ok(`${old} user add ada --role root --no-password && mkfifo release`);
 
+    await first.ok("proa context export early.json --for ada --lifetime 1h");
+    await first.fails("proa context export --for ada --no-renew", 3, "proa cluster upgrade");
+
     const jobs = join(first.home, "jobs");
     const holder = first.run(`${old} lock job -- sh -c 'echo holder >>jobs; cat release; echo released >>jobs'`);
     await until("the lock is held", () => existsSync(jobs));
@@ -148,10 +151,13 @@ test.skipIf(obstacle !== null)(
       await host.start("proa node start --existing");
       await first.ok(`proa wait ready -e ${host.service}`);
     }
+    await first.fails("proa context export --for ada --context ada", 3, "proa cluster upgrade");
     const refusal = await first.run("proa space rm team --yes");
     expect(refusal.stderr).toContain("proa cluster upgrade");
     const last = JSON.parse(await first.ok("proa kv put --space team last 1 --json")).revision;
     await first.ok("proa cluster upgrade --yes");
+    await first.ok("proa context export late.json --for ada --context ada --no-renew");
+    await first.ok(`${old} context import late.json --name late && ${old} kv get kept --space team`);
     await first.ok(`${old} space rm team --yes && ${old} space create team`);
     expect(JSON.parse(await first.ok(`${old} kv put --space team next 1 --json`)).revision).toBeGreaterThan(last);
   }),

@@ -2,7 +2,10 @@
 import { contextNameRule, isContextName } from "../../../src/lib/context_name.ts";
 import { command, flag, InvalidValueError, option, optional, required, yesFlag } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
-import { integer, text } from "../../parser/values.ts";
+import { durationBetween, integer, text } from "../../parser/values.ts";
+
+const daysMax = 36_500;
+const lifetime = durationBetween(5000, daysMax * 86_400_000);
 
 function newName(name: string): string {
   if (isContextName(name)) return name;
@@ -40,21 +43,33 @@ const exportFile = command({
   inSpace: true,
   summary: "Write a connection file for another machine",
   description:
-    "The file holds the endpoints of all members, the CA, the space, and the credentials of this command. It has mode " +
-    "0600 and is not encrypted. With --for, it holds a new certificate for that user instead, signed with the ca.key " +
-    "next to the CA, which the hosts of the cluster have. Without that key, it can only name a user who has a password, " +
-    "and commands ask for the password. Nothing renews an exported certificate, so export again before it expires.",
+    "The file holds the endpoints of all members, the CA, the space, and credentials. It has mode 0600 and is not encrypted. " +
+    "With --for, which needs the role root, the cluster issues a certificate for that user. Without --for, a host of the cluster " +
+    "exports a new certificate of root, and another machine copies the credentials of this command. An imported context renews " +
+    "its certificate by itself; PROA_CONNECTION does not. With your own CA, the command signs with --ca-key or the ca.key next " +
+    "to the CA. Without that key, it can only name a user who has a password, and commands ask for the password.",
   args: { file: optional(pathText, "the file, or - for stdout; by default NAME.json at a terminal, otherwise stdout") },
   options: {
     for: option("user", text, "export credentials for this user"),
-    days: option("number", integer(1, 36_500), "the lifetime of the certificate for --for", { defaultText: "365" }),
-    caKey: option("file", pathText, "the CA's private key for --for"),
+    lifetime: option(
+      "duration",
+      lifetime,
+      "the lifetime of a new certificate and of each renewal, such as 10m or 30d",
+      { defaultText: "365d" },
+    ),
+    days: option("number", integer(1, daysMax), "the same in days"),
+    noRenew: flag("make the new certificate end after its first lifetime"),
+    caKey: option("file", pathText, "the private key of your own CA"),
     withPassword: flag("include the password of the current user"),
     replace: flag("replace an existing file"),
   },
   examples: [
-    { command: "proa context export prod.json", description: "on a host of the cluster" },
+    { command: "proa context export prod.json", description: "on a host, with a new certificate for root" },
     { command: "proa context export ada.json --for ada", description: "with a new certificate for the user ada" },
+    {
+      command: "proa context export guest.json --for guest --lifetime 8h --no-renew",
+      description: "access that ends tonight",
+    },
   ],
 });
 
@@ -62,12 +77,14 @@ const importFile = command({
   path: ["context", "import"],
   connects: false,
   summary: "Save a connection file as the current context",
-  description: "Copies the certificates to the configuration directory, so the file can be deleted afterwards.",
+  description:
+    "Copies the certificates to the configuration directory, so the file can be deleted afterwards. " +
+    "Commands that use the context renew a renewable certificate, and save changes of the CA and the members.",
   args: { file: required(pathText, "a file from proa context export or its base64, or - for stdin") },
   options: {
     name: option("name", newName, "the name of the context", { defaultText: "the name in the file" }),
     replace: flag(
-      "renew the context of this name, which must lead to the same cluster; keeps its space, and does not change the current context",
+      "replace the context of this name, which must lead to the same cluster; keeps its space, and does not change the current context",
     ),
   },
   examples: [

@@ -1,80 +1,105 @@
 /** `proa context export`: writes the connection file with which another machine reaches this cluster. */
-import { existsSync, fchmodSync, fstatSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { connectionSummary } from "./connection_details.ts";
-import { failWithoutPassword } from "../../input/password.ts";
+import { existsSync } from "node:fs";
+import { connectionSummary, serialOf } from "./connection_details.ts";
+import { openTarget } from "./export_target.ts";
+import { type Credentials, newCredentials } from "./new_credentials.ts";
 import { adminOf } from "../../client/admin.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { tlsPathsOf } from "../../client/security.ts";
+import { isHostCertificate, tlsPathsOf } from "../../client/security.ts";
+import { connectedText } from "../../client/suggested_commands.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
-import { out, stdoutIsTerminal, warn } from "../../output/output.ts";
-import { namesStdout, OutputStream } from "../../output/output_stream.ts";
+import { stdoutIsTerminal, warn } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
-import { replaceFile } from "../../../src/lib/atomic_file.ts";
-import { type Connection, connectionText } from "../../../src/client/connection_file.ts";
+import { connectionText } from "../../../src/client/connection_file.ts";
 import { asContextName, isContextName } from "../../../src/lib/context_name.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { asProaError, proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
-import { operandWords, optionWords, quoteLine, quoteWord } from "../../../src/lib/shell_quote.ts";
-import { orNull } from "../../../src/lib/system_errors.ts";
-import { readSigner, signCertificate } from "../../../src/net/tls/ca_files.ts";
+import { optionWords, quoteLine, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
 import { completePaths, onlyCa, readMaterial } from "../../../src/net/tls/files.ts";
-import { normalSerial } from "../../../src/net/tls/serial_number.ts";
 import { signedInUser } from "../../client/contexts.ts";
 import { givenCredentials } from "../../../src/client/contexts.ts";
 
 type ExportRequest = RequestOf<"context export">;
 
-type Credentials = Pick<Connection, "user" | "password" | "cert" | "key">;
-
-const daysDefault = 365;
+const dayMs = 86_400_000;
 
 export async function exportContext(request: ExportRequest, context: Context): Promise<void> {
-  const { for: user } = request;
-  if (user === undefined && (request.caKey ?? request.days) !== undefined)
-    throw usageError("context export", "--ca-key and --days require --for");
-  if (user !== undefined && request.withPassword)
-    throw usageError("context export", "--for and --with-password are mutually exclusive");
+  const { caKey, days, lifetime, noRenew, replace } = request;
   const given = tlsPathsOf(context);
   const tls = given && completePaths(given);
+  const isOnHost = isHostCertificate(tls?.cert ?? null);
+  checkOptions(request, { mayIssue: request.for !== undefined || isOnHost });
+  const { name, endpoints } = await clusterOf(request, tls, context);
+  const own = request.for === undefined ? await ownCredentials(request, tls, context) : {};
+  // The certificate of a host ends with that host, and its key is on the host's disk.
+  const user = request.for ?? (isOnHost && own.cert !== undefined ? "root" : undefined);
+  checkOptions(request, { mayIssue: user !== undefined });
+
+  const { file = stdoutIsTerminal() ? `${name.replaceAll(":", "-")}.json` : "-" } = request;
+  const trusted = tls === null ? undefined : readMaterial(onlyCa(tls)).ca;
+  const hasCa = trusted !== undefined;
+  const isSecret = (user !== undefined && hasCa) || (own.key ?? own.password) !== undefined;
+  using target = await openTarget(file, { replace, isSecret }, context);
+  const wanted = {
+    hasCa,
+    ca: tls?.ca ?? null,
+    caKey,
+    lifetimeMs: days === undefined ? lifetime : days * dayMs,
+    noRenew,
+  };
+  const issued = user === undefined ? {} : await newCredentials({ ...wanted, user }, context);
+  const connection = { name, endpoints, space: context.globals.space ?? undefined, ca: trusted, ...own, ...issued };
+  try {
+    target.write(connectionText(connection));
+  } catch (error) {
+    if (issued.cert !== undefined) await revokeUndelivered(issued.cert, context);
+    throw error;
+  }
+
+  const summary = connectionSummary(connection);
+  if (!target.isFile) return context.output.note(`exported ${name}: ${summary}`);
+  const next = `copy it to the other machine, and run there: proa context import ${quoteWord(file)}`;
+  context.output.confirmation({ name, file, endpoints }, `wrote ${file}: ${summary}\n${next}`);
+}
+
+function checkOptions(request: ExportRequest, { mayIssue }: { readonly mayIssue: boolean }): void {
+  const { caKey, days, lifetime, noRenew, withPassword } = request;
+  if (!mayIssue && (noRenew || (caKey ?? days ?? lifetime) !== undefined))
+    throw usageError("context export", "--ca-key, --days, --lifetime and --no-renew require --for");
+  if (days !== undefined && lifetime !== undefined)
+    throw usageError("context export", "--days and --lifetime are mutually exclusive");
+  if (request.for !== undefined && withPassword)
+    throw usageError("context export", "--for and --with-password are mutually exclusive");
+}
+
+/** The name and the endpoints of the exported context. */
+async function clusterOf(
+  { for: user }: ExportRequest,
+  tls: TlsPaths | null,
+  context: Context,
+): Promise<{ readonly name: string; readonly endpoints: readonly string[] }> {
   const admin = adminOf(context);
   const { servers } = await admin.members().catch((error: unknown) => {
     throw withSystemdHint(error, context);
   });
   const { cluster } = await admin.status();
-  const name = [user && asContextName(user), context.globals.context ?? cluster].filter(Boolean).join("@");
+  const own = context.globals.context ?? cluster;
+  // The context `ada@prod` exports `shop@prod`, like a host, so that `import --replace` finds the earlier import.
+  const name = user === undefined ? own : `${asContextName(user)}@${own.slice(own.lastIndexOf("@") + 1)}`;
   const addresses = publicEndpoints(
     servers.map(({ service }) => service),
     context,
   );
-  const connection = {
+  return {
     name: isContextName(name) ? name : "proa",
     endpoints: addresses.map((address) => (tls === null ? address : `https://${address}`)),
-    space: context.globals.space ?? undefined,
-    ca: tls === null ? undefined : readMaterial(onlyCa(tls)).ca,
-    ...(await (user === undefined
-      ? ownCredentials(request, tls, context)
-      : credentialsFor({ ...request, user }, tls, context))),
   };
-  await write(connection, request, context);
-  if (user !== undefined && connection.cert !== undefined) await addToList(connection.cert, context);
-}
-
-/** The certificate is valid without being listed, so a failure does not fail the export. */
-async function addToList(certificate: string, context: Context): Promise<void> {
-  try {
-    await adminOf(context).addCertificate({ certificate });
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    const serial = normalSerial(parseCertificate(certificate, "the certificate").serialNumber);
-    warn(`proa cert ls may not list the certificate ${serial}, so keep the file to revoke it: ${error.message}`);
-  }
 }
 
 /** The data directory of deploy/systemd/proa.service, which is also the home directory of the user proa. */
@@ -138,79 +163,12 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
   });
 }
 
-/** A new certificate if the CA's key is available. Otherwise only the name, and commands ask for the password. */
-async function credentialsFor(
-  { user, caKey, days }: ExportRequest & { readonly user: string },
-  tls: TlsPaths | null,
-  context: Context,
-): Promise<Credentials> {
-  const ca = tls?.ca ?? null;
-  const canSign = ca !== null && (caKey !== undefined || existsSync(join(dirname(ca), "ca.key")));
-  const admin = adminOf(context);
-  // Without authentication, a certificate only has to be signed by the CA.
-  if (!canSign || (await admin.auth()).enabled) {
-    const { password } = await admin
-      .user(user)
-      .catch((error: unknown) => {
-        if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
-        throw error.with({
-          hint: ["add the user first: ", proa`user add ${operandWords([user], canSign ? ["--no-password"] : [])}`],
-        });
-      })
-      .catch(failWithoutPassword(user));
-    if (!canSign && password && (caKey ?? days) === undefined) return { user };
+/** A listed certificate that no client has would hold up the next rotation of the CA. */
+async function revokeUndelivered(certificate: string, context: Context): Promise<void> {
+  try {
+    await adminOf(context).revokeCertificate({ certificate });
+  } catch (error) {
+    const reason = `the undelivered certificate may still be listed (${asProaError(error).message}); revoke it: `;
+    warn(connectedText([reason, proa`cert revoke ${serialOf(certificate)}`], context));
   }
-  if (!canSign) {
-    const reason = ca === null ? "this connection has no CA file" : `there is no ca.key next to ${ca}`;
-    const withPassword = ["omit --ca-key and --days, and set a password: ", proa`user passwd ${operandWords([user])}`];
-    throw new ProaError("USAGE", `Cannot issue a certificate for ${user}: ${reason}`, {
-      hint: ca === null ? withPassword : ["specify the CA's key with --ca-key, or ", ...withPassword],
-    });
-  }
-  const signer = readSigner(dirname(ca), { ca, key: caKey ?? null });
-  const { cert, key } = await signCertificate(signer, {
-    kind: "client",
-    subject: { commonName: user },
-    days: days ?? daysDefault,
-  });
-  return { cert, key };
-}
-
-async function write(connection: Connection, request: ExportRequest, { output, deadline }: Context): Promise<void> {
-  const { name, endpoints } = connection;
-  const { file = stdoutIsTerminal() ? `${name.replaceAll(":", "-")}.json` : "-" } = request;
-  const text = connectionText(connection);
-  const summary = connectionSummary(connection);
-  const stream = namesStdout(file) ? null : await OutputStream.open(file, deadline, { isText: true });
-  if (stream !== null || namesStdout(file)) {
-    if (!restrict(stream?.descriptor ?? 1) && (connection.key ?? connection.password) !== undefined)
-      rejectExposure(output);
-    if (stream === null) out(text);
-    else stream.append(Buffer.from(text));
-    return output.note(`exported ${name}: ${summary}`);
-  }
-  if (!request.replace && existsSync(file))
-    throw new ProaError("ALREADY_EXISTS", `The file ${file} already exists`, { hint: "--replace overwrites it" });
-  replaceFile(file, text, { isSecret: true });
-  const next = `copy it to the other machine, and run there: proa context import ${quoteWord(file)}`;
-  output.confirmation({ name, file, endpoints }, `wrote ${file}: ${summary}\n${next}`);
-}
-
-/** Windows does not show who may read the file. */
-function rejectExposure(output: Context["output"]): void {
-  if (process.platform === "win32")
-    return output.note(
-      "proa: warning: other users may be able to read the output file; name the file as an argument to make it private",
-    );
-  throw new ProaError("USAGE", "Cannot export credentials: other users can read the output file", {
-    hint: "restrict the file with chmod 600, and repeat the command",
-  });
-}
-
-/** A shell usually creates the target of a redirection readable for all users. Returns false if it stays so. */
-function restrict(descriptor: number): boolean {
-  const status = fstatSync(descriptor);
-  if (process.platform === "win32") return !status.isFile(); // the file keeps the ACL of its directory
-  // Under sudo, the file belongs to another user.
-  return !status.isFile() || (status.mode & 0o077) === 0 || orNull(() => fchmodSync(descriptor, 0o600)) !== null;
 }

@@ -1,50 +1,103 @@
 /** `proa context import`: saves a connection file as a context. Contacts no cluster. */
-import { checkCertificates, connectionSummary } from "./connection_details.ts";
+import { checkCertificates, connectionSummary, rejectExpired, serialOf } from "./connection_details.ts";
 import { checkReplacement } from "./renewal.ts";
+import { abandonedSerial, revocationAdvice, withRenewalOf } from "./saved_certificate.ts";
 import { changeContexts, withImportedContext } from "../../client/context_store.ts";
 import type { Context } from "../../context.ts";
 import { readText } from "../../input/text_file.ts";
 import { escapeControls } from "../../output/escape.ts";
 import type { RequestOf } from "../index.ts";
-import { parseConnection } from "../../../src/client/connection_file.ts";
+import { type Connection, parseConnection } from "../../../src/client/connection_file.ts";
+import type { Contexts } from "../../../src/client/contexts.ts";
 import { overrideOfCurrent } from "../../../src/client/variable_conflicts.ts";
-import { hintText, proa, ProaError, unlessFailed } from "../../../src/lib/errors.ts";
+import { asProaError, hintText, proa, ProaError, unlessFailed } from "../../../src/lib/errors.ts";
+
+type ImportRequest = RequestOf<"context import">;
+
+interface Plan {
+  readonly connection: Connection;
+  readonly use: boolean;
+  /** The serial number of the certificate that the replaced context had. */
+  readonly abandoned: string | null;
+  readonly notes: readonly string[];
+}
 
 /** A CA file may be a whole trust store. Bytes. */
 const fileBytesMax = 8 * 1024 * 1024;
 
-export function importContext({ file, replace, ...request }: RequestOf<"context import">, context: Context): void {
+export function importContext(request: ImportRequest, context: Context): void {
   const { env, output } = context;
-  const text = readText(file, { what: "the connection file", bytesMax: fileBytesMax });
-  const source = file === "-" ? "stdin" : file;
-  const connection = parseConnection(text, `import ${source}`);
-  checkCertificates(connection, source);
-  const { name = connection.name } = request;
-  const { endpoints, user, password, ca, cert, key } = connection;
-  let { space } = connection;
-  let notes: readonly string[] = [];
-  const after = changeContexts(context, (all) => {
-    const replaced = all.contexts.get(name);
-    if (replace) notes = checkReplacement(all, request.name, connection);
-    space = connection.space ?? replaced?.space;
-    // A renewal may run unattended, and must not redirect the commands of this machine.
-    const use = !replace || (replaced === undefined && all.current === null);
-    if (replace || replaced === undefined)
-      return withImportedContext(all, env, { name, endpoints, space, user, password, ca, key, cert }, { use });
-    const command = hintText(proa`context import ${file} ${request.name ? ["--name", name] : []} --replace`);
-    throw new ProaError("ALREADY_EXISTS", `The context ${name} already exists`, {
-      hint: `choose another name with --name, or overwrite it${file === "-" ? " with --replace" : `: ${command}`}`,
+  const text = readText(request.file, { what: "the connection file", bytesMax: fileBytesMax });
+  const given = parseConnection(text, `import ${sourceOf(request)}`);
+  checkCertificates(given, sourceOf(request));
+  const { name = given.name } = request;
+  let plan: Plan = { connection: given, use: false, abandoned: null, notes: [] };
+  let after: Contexts;
+  try {
+    after = changeContexts(context, (all) => {
+      plan = planOf(request, given, all);
+      const { endpoints, space, user, password, ca, cert, key } = plan.connection;
+      return withImportedContext(all, env, { name, endpoints, space, user, password, ca, key, cert }, plan);
     });
-  });
+  } catch (error) {
+    throw withLostCertificate(asProaError(error), request, given);
+  }
+
+  const { connection, abandoned, notes } = plan;
+  const { endpoints, password } = connection;
   const current = after.current === name;
   output.confirmation(
-    { name, current, endpoints, has_password: password !== undefined },
+    {
+      name,
+      current,
+      endpoints,
+      has_password: password !== undefined,
+      ...(abandoned !== null && { replaced_serial: abandoned }),
+    },
     `imported context ${name}${current ? " (current)" : ""}: ${escapeControls(connectionSummary(connection))}`,
   );
-  if (space !== connection.space)
-    output.note(`the context keeps its space ${String(space)}; to change that, export with --space`);
   for (const note of notes) output.note(escapeControls(note));
+  if (abandoned !== null) output.note(revocationAdvice("the replaced certificate", abandoned));
   // The next command reports an unusable variable itself.
   const variable = current ? unlessFailed(() => overrideOfCurrent(after, env)) : null;
   if (variable !== null) output.note(`warning: ${variable} is set and overrides the current context`);
+}
+
+function sourceOf({ file }: ImportRequest): string {
+  return file === "-" ? "stdin" : file;
+}
+
+function planOf(request: ImportRequest, given: Connection, all: Contexts): Plan {
+  const { name = given.name, replace } = request;
+  const replaced = all.contexts.get(name);
+  if (replaced !== undefined && !replace) throw takenError(request, name);
+  const renewed = replaced === undefined ? null : withRenewalOf(replaced, given);
+  const connection = { ...(renewed ?? given), space: given.space ?? replaced?.space };
+  rejectExpired(connection, sourceOf(request));
+  const notes = replace ? [...checkReplacement(all, request.name, connection)] : [];
+  if (connection.space !== given.space)
+    notes.unshift(`the context keeps its space ${String(connection.space)}; to change that, export with --space`);
+  if (renewed !== null)
+    notes.push("the context has renewed this file's certificate, and keeps its newer certificate, CA and endpoints");
+  return {
+    connection,
+    // A replacement may run unattended, and must not redirect the commands of this machine.
+    use: !replace || (replaced === undefined && all.current === null),
+    abandoned: replaced === undefined ? null : abandonedSerial(replaced, connection),
+    notes,
+  };
+}
+
+function takenError({ file, name: givenName }: ImportRequest, name: string): ProaError {
+  const command = hintText(proa`context import ${file} ${givenName ? ["--name", name] : []} --replace`);
+  return new ProaError("ALREADY_EXISTS", `The context ${name} already exists`, {
+    hint: `choose another name with --name, or overwrite it${file === "-" ? " with --replace" : `: ${command}`}`,
+  });
+}
+
+/** A pipe may have carried the only copy of a new key. */
+function withLostCertificate(error: ProaError, { file }: ImportRequest, { cert, renewable }: Connection): ProaError {
+  if (file !== "-" || cert === undefined || renewable === undefined || error.code === "TLS_FAILED") return error;
+  const advice = revocationAdvice("the certificate from stdin", serialOf(cert));
+  return error.with({ hint: error.hint ? [...error.hintParts, `; ${advice}`] : advice });
 }

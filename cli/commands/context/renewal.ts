@@ -2,12 +2,11 @@
  * Compares a connection file with the saved contexts, because `--replace` is meant to renew one of them. The name in the
  * file cannot tell: most clusters are named `proa`, and a context may have been saved under another name.
  */
-import { readFileSync } from "node:fs";
+import { savedText } from "./saved_certificate.ts";
 import type { Connection } from "../../../src/client/connection_file.ts";
 import type { Contexts, SavedContext } from "../../../src/client/contexts.ts";
 import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
-import { orNull } from "../../../src/lib/system_errors.ts";
 import { certificateDetails, parseCertificate, parseCertificates } from "../../../src/net/tls/inspect.ts";
 
 /** Who connects to which cluster, as far as that is known without a request. */
@@ -65,9 +64,7 @@ function isSameCluster(one: Identity, other: Identity): boolean {
 }
 
 function savedIdentityOf({ endpoints, user, ca, cert }: SavedContext): Identity {
-  const textOf = (path: string | undefined): string | undefined =>
-    path === undefined ? undefined : (orNull(() => readFileSync(path, "utf8")) ?? undefined);
-  return identityOf({ endpoints, user, ca: textOf(ca), cert: textOf(cert) });
+  return identityOf({ endpoints, user, ca: savedText(ca), cert: savedText(cert) });
 }
 
 function identityOf({

@@ -1,4 +1,5 @@
 /** Implements the subcommands of `proa context` that only edit or list the contexts file. */
+import { abandonedSerial, revocationAdvice, savedDetails } from "./saved_certificate.ts";
 import { connectionSettings } from "../../client/contexts.ts";
 import { changeContexts, usesImportedFiles, withoutContext, withSavedContext } from "../../client/context_store.ts";
 import { securityOf } from "../../client/security.ts";
@@ -64,10 +65,12 @@ export function ls(_request: unknown, { env, output }: Context): void {
     ...shown,
     has_password: password !== undefined,
     has_token: token !== undefined,
+    expires_at: savedDetails(shown)?.until.toISOString(),
   }));
   const columns = ["CURRENT", "NAME", "ENDPOINTS", "CREDENTIALS", "SPACE"];
-  const rows = listed.map(({ name, endpoints, user, has_token, cert, space = "default" }) => {
-    const credentials = [cert && "certificate", user && `user ${user}`, has_token && "token"].filter(Boolean);
+  const rows = listed.map(({ name, endpoints, user, has_token, cert, expires_at, space = "default" }) => {
+    const certificate = Date.parse(expires_at ?? "") < Date.now() ? "expired certificate" : "certificate";
+    const credentials = [cert && certificate, user && `user ${user}`, has_token && "token"].filter(Boolean);
     return [name === current ? "*" : "", name, endpoints.join(","), credentials.join(", ") || "none", space];
   });
   output.result({ current, contexts: listed }, () => table(columns, rows));
@@ -75,8 +78,11 @@ export function ls(_request: unknown, { env, output }: Context): void {
 
 export async function rm({ name, yes }: RequestOf<"context rm">, { env, output, runtime }: Context): Promise<void> {
   const saved = contextNamed(readContexts(env), name);
-  const files = usesImportedFiles(env, name, saved) ? " and its imported certificates" : "";
+  const isImported = usesImportedFiles(env, name, saved);
+  const files = isImported ? " and its imported certificates" : "";
   await confirmAtTerminal({ yes }, output, () => `Remove the context ${name}${files}?`);
+  const abandoned = isImported ? abandonedSerial(saved) : null;
   const { current } = changeContexts({ env, runtime }, (all) => withoutContext(all, name));
   output.confirmation({ removed: name, current }, `removed context ${name}`);
+  if (abandoned !== null) output.note(revocationAdvice("its certificate", abandoned));
 }
