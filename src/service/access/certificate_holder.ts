@@ -21,9 +21,9 @@ const holderPattern = /^~([\w-]{0,171})~(\d{1,15})~([\w-]{0,64})~([\w-]{0,64})$/
 const holders = new WeakMap<ClientCertificate, CertificateHolder>();
 
 /** The holders of the certificates of the connection and of the earlier hops, except the members of a cluster with its own CA. */
-export function holdersOf({ certificate }: PresentedCertificates): readonly CertificateHolder[] {
+export function holdersOf({ certificate, forwarded }: PresentedCertificates): readonly CertificateHolder[] {
   const own = certificate === undefined || isMemberCertificate(certificate) ? [] : [holderOf(certificate)];
-  return own;
+  return forwarded === undefined ? own : [...own, ...forwarded.holders];
 }
 
 function holderOf(certificate: ClientCertificate): CertificateHolder {

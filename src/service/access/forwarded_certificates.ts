@@ -8,10 +8,13 @@
  *
  * During a rotation of the CA, `.VOUCHER` follows the ids unless the client is limited. See `rotation_guard.ts`.
  */
+import { type CertificateHolder, parseHolder } from "./certificate_holder.ts";
 
 export interface ForwardedCertificates {
   /** The certificates of the earlier hops, the nearest first. See `certificateId`. */
   readonly ids: readonly string[];
+  /** The holders of those certificates. They follow the ids in the same list. */
+  readonly holders: readonly CertificateHolder[];
   /** False while users are disabled. */
   readonly hasToken: boolean;
   /** Not verified. Empty if the sender has not vouched for the client. */
@@ -20,7 +23,7 @@ export interface ForwardedCertificates {
 
 const idPattern = /^[0-9A-F]{2,128}-[0-9a-f]{1,8}$/;
 /** More than the hops of a request need. A client can send ids too, so the list must be bounded. */
-const idsMax = 8;
+const idsMax = 16;
 
 /** Appends `ids` to a delegation token. Null if there is neither. */
 export function writeForwardedCertificates(token: string | null, ids: readonly string[]): string | null {
@@ -37,5 +40,7 @@ export function withVoucher(token: string | null, voucher: string): string {
 export function readForwardedCertificates(authorization: string | null): ForwardedCertificates | undefined {
   if (authorization?.includes("..") !== true) return undefined;
   const [, signature, , list = "", voucher = ""] = authorization.split(".", 5);
-  return { ids: list.split(",", idsMax).filter((id) => idPattern.test(id)), hasToken: signature !== "", voucher };
+  const items = list.split(",", idsMax);
+  const holders = items.flatMap((item) => parseHolder(item) ?? []);
+  return { ids: items.filter((id) => idPattern.test(id)), holders, hasToken: signature !== "", voucher };
 }
