@@ -56,7 +56,7 @@ export function hostCertificateTask({ pki, issuedCount, replace }: HostCertifica
         if (isKeyRevoked || hasEnded || revocationOf(records, own) !== null) {
           await replace();
           replacedAfter = removal;
-        } else if (!isListed) await addCertificate(call, pem, host);
+        } else if (!isListed) await addCertificate(call, pem, { ...host, removal });
       }
       handled = { records, count };
       return false;

@@ -4,6 +4,7 @@ import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
 import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { firstSerialOf, parseSerial, renewedSerial } from "../../net/tls/serial_number.ts";
+import { removalOf } from "../../store/mod.ts";
 import { readResult, type RecordChange } from "../../wire/mod.ts";
 import { type Call, submit } from "../call.ts";
 import { newestRecords } from "../cluster/records.ts";
@@ -34,6 +35,7 @@ import {
 } from "./certificate_records.ts";
 import { lifetimeOf, recordsKeys } from "./certificate_renewal.ts";
 import { canVouch } from "./certificate_vouching.ts";
+import { rejectIfOlderThanRemoval } from "./listing_after_removal.ts";
 import { certificateIdsOf } from "./revoked_certificates.ts";
 import { rotationCommand } from "../../lib/rotation_advice.ts";
 
@@ -65,24 +67,42 @@ export const listCertificates = operation({
  * Adds a certificate to the list. This never undoes a revocation. In a cluster with its own CA it also records the key, so
  * that the certificate is renewed, unless the caller may be a forger.
  */
-export async function addCertificate(call: Call, pem: string, host?: StoredCertificate["host"]): Promise<Certificate> {
+export async function addCertificate(call: Call, pem: string, ofHost?: HostListing): Promise<Certificate> {
   await newestRecords(call);
-  const leaf = findLeaf(adding, pem, call.context.platform.cryptography);
-  return storeIssued(call, { ...describe(call.context, { leaf, text: pem }, adding), ...(host && { host }) });
+  const { cryptography } = call.context.platform;
+  const leaf = findLeaf(adding, pem, cryptography);
+  const host = ofHost && { node: ofHost.node, clusterId: ofHost.clusterId, keyId: ofHost.keyId };
+  const described = { ...describe(call.context, { leaf, text: pem }, adding), ...(host && { host }) };
+  return storeIssued(call, { described, leaf, ofHost });
 }
 
-const storeIssued = operation<StoredCertificate, Certificate>({
+/** The node that lists the certificate of its host, and the last removal of the user root that the node has considered. */
+type HostListing = NonNullable<StoredCertificate["host"]> & { readonly removal?: number | undefined };
+
+interface Listing {
+  readonly described: StoredCertificate;
+  readonly leaf: ReturnType<typeof findLeaf>;
+  readonly ofHost: HostListing | undefined;
+}
+
+const storeIssued = operation<Listing, Certificate>({
   action: adding,
   need: "root",
-  audit: ({ serial, name = null }) => ({ event: "certificate", change: "add", serial, name }),
-  async run(call, described) {
+  audit: ({ described: { serial, name = null } }) => ({ event: "certificate", change: "add", serial, name }),
+  async run(call, { described, leaf, ofHost }) {
     const { context } = call;
     for (;;) {
       const isVouchedFor = described.keyId !== undefined && (await canVouch(call));
       const { records } = context.node;
       const known = findKnown(knownIn(records), described);
       const certificate = recordAfterAdding(records, { known, described, isVouchedFor });
-      if (certificate === known || (await storeListed(call, adding, records, certificate)))
+      if (certificate === known) return certificateJson(withRevocation(records, certificate), context);
+      const removal = removalOf(records, leaf.name)?.revision;
+      if (ofHost === undefined) rejectIfOlderThanRemoval(adding, records, leaf);
+      else if (ofHost.removal !== removal) throw invalidRequest(adding, "its user was removed meanwhile");
+      const needsKey = removal !== undefined && certificate.keyId === undefined;
+      const admitted = needsKey ? { admittedKey: context.platform.cryptography.keyIdOf(leaf.pem) } : {};
+      if (await storeListed(call, adding, records, { ...certificate, ...admitted }))
         return certificateJson(withRevocation(records, certificate), context);
       await newestRecords(call);
     }
@@ -99,7 +119,7 @@ interface Addition {
 function recordAfterAdding(records: Records, { known, described, isVouchedFor }: Addition): StoredCertificate {
   const { keyId, lifetimeMs: _, ...withoutKey } = described;
   if (keyId === undefined || described.host !== undefined) {
-    const addsHost = known?.host === undefined && described.host !== undefined;
+    const addsHost = described.host !== undefined && known?.host?.clusterId !== described.host.clusterId;
     const verifies = known?.isUnverified === true && described.isUnverified === undefined;
     if (known !== undefined && !addsHost && !verifies) return known;
     return keyId === undefined ? described : { ...withoutKey, keyId };
