@@ -8,6 +8,7 @@ import { datagramsMutants } from "./datagrams.ts";
 import { departureMutants } from "./departures.ts";
 import { diskMutants } from "./disk.ts";
 import { electionsMutants } from "./elections.ts";
+import { endedAccessMutants } from "./ended_access.ts";
 import { epochMutants } from "./epochs.ts";
 import { expiryMutants } from "./expiry.ts";
 import { episodeMutants } from "./episodes.ts";
@@ -70,6 +71,7 @@ export const mutants: readonly Mutant[] = [
   ...certificateMutants,
   ...rotationGuardMutants,
   ...expiryMutants,
+  ...endedAccessMutants,
   ...epochMutants,
   ...groupsMutants,
   ...removalMutants,
