@@ -28,7 +28,9 @@ import { resolveGlobals } from "../../parser/global_options.ts";
 export async function shell(_request: unknown, context: Context): Promise<void> {
   const { runtime, globals, output } = context;
   const env = environmentOf(context);
-  const currentEnv = (): NodeJS.ProcessEnv => ({ ...env, PROA_ENDPOINTS: endpointsOf(context).join(",") });
+  // A renewal may give the context other files, so each command takes them from there.
+  const files = context.authentication.keeper && { PROA_CA: undefined, PROA_CERT: undefined, PROA_CERT_KEY: undefined };
+  const currentEnv = (): NodeJS.ProcessEnv => ({ ...env, ...files, PROA_ENDPOINTS: endpointsOf(context).join(",") });
   const isCurrent = globals.context !== undefined && globals.isContextTyped !== true && !context.env["PROA_CONTEXT"];
   // The current context applies to the endpoints of a line only if they belong to its cluster.
   const envForEndpoints = isCurrent ? await environmentForOthers(context) : env;
