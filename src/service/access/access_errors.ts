@@ -26,10 +26,9 @@ export const limitedCertificate = (): ProaError =>
       "because an old disk or backup could have supplied it",
     {
       reason: "certificate_limited",
-      hint: [
-        "sign in with a password (--user), run the command on a host of the cluster, or get a new certificate there: ",
-        proa`context export --for USER`,
-      ],
+      hint:
+        "sign in with a password (--user), or work on a host of the cluster, " +
+        "where proa context export --for USER also issues a certificate of the new CA",
     },
   );
 
