@@ -104,4 +104,11 @@ export const rotationGuardMutants: readonly Mutant[] = [
     "return hasOldSecret &&",
     "return false &&",
   ),
+  guardMutant(
+    "a restore keeps the guard",
+    "a restore ends the guard",
+    "src/recovery/restored_ca.ts",
+    "{ name: guardRecord, value: null },",
+    "",
+  ),
 ];

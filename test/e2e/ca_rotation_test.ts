@@ -41,6 +41,7 @@ test(
       await a.restart();
       // A client that knows only the old CA works during the overlap.
       await c.ok(asThief);
+      await c.fails(asThief.replace("get counter", "token create"), 8, "may only use keys");
       const [ca, cert, key] = Object.values(filesOf(c, "root", "stolen")).map((path) => readFileSync(path));
       const open = connectTls({ host: "127.0.0.1", port: Number(b.service.split(":")[1]), ca, cert, key });
       await once(open, "secureConnect");
@@ -77,7 +78,7 @@ test(
     await a.fails("proa cluster remove 2", 0, "until you run: proa cert rotate --endpoints");
     await b.kill();
     const exposed = await a.run("proa cert rotate");
-    expect(exposed.stderr).toMatch(/access tokens have ended.*node 2 left during the rotation/s);
+    expect(exposed.stderr).toMatch(/join tokens have ended.*node 2 left during the rotation/s);
     expect(exposed.stderr).toContain("replace the new CA too: proa cert rotate --replace ");
     expect(exposed.status).toBe(7);
     await a.ok("proa cert rotate");
@@ -115,6 +116,19 @@ test(
     const missed = `PROA_CONNECTION=${quoteWord(await a.ok("proa context export --for shop"))} proa get k`;
     expect(await a.ok(/proa cert rotate .*/.exec(repeated.stderr)?.[0] ?? "false")).toContain("the old CA has ended");
     expect((await ci.run(missed)).status).toBe(8);
+  }),
+);
+
+test(
+  "a rotation that ends the token of its own command is not reported as ended",
+  withEmbeddedHosts(async (a) => {
+    await a.init();
+    await a.admin.addUser({ name: "ada", password: "secret", roles: ["root"] });
+    const { token } = await a.admin.signIn({ user: "ada", password: "secret" });
+    const { status, stdout, stderr } = await a.run(`PROA_TOKEN=${token} proa cert rotate --overlap 1h`);
+    expect(status + stdout + stderr).toMatch(
+      /^0ok .* the old CA is trusted until.*has ended the token of this command/s,
+    );
   }),
 );
 

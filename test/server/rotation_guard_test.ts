@@ -8,6 +8,7 @@ import { written } from "../../src/lib/byte_writer.ts";
 import { asProaError, ProaError } from "../../src/lib/errors.ts";
 import type { KeyPair } from "../../src/net/tls/issue.ts";
 import { memberSubject } from "../../src/net/tls/member_certificate.ts";
+import { endSavedRotation } from "../../src/recovery/restored_ca.ts";
 import { guardRecord, requireAuthority } from "../../src/service/join/join_records.ts";
 import { Administrator } from "../../src/sim/whole/certificates/administrator.ts";
 import { ManagedCluster } from "../../src/sim/whole/certificates/managed_cluster.ts";
@@ -19,6 +20,7 @@ import { drawWholePlan } from "../../src/sim/whole/plan.ts";
 import { runInVirtualTime } from "../../src/sim/whole/world/virtual_time.ts";
 import type { Host } from "../../src/sim/world/host.ts";
 import { serverOf } from "../../src/sim/world/incarnation.ts";
+import { Store } from "../../src/store/mod.ts";
 import { floorLevel, supportedLevel, writeRecordChanges, writeRules } from "../../src/wire/mod.ts";
 import { rejection } from "../helpers/errors.ts";
 
@@ -392,4 +394,12 @@ test("an upgrade guards the rotation that is in progress", () =>
     await scene.admin.raiseLevel();
     const outcomes = clients.map(({ on }) => outcomeOf(on(scene.other).admin.createJoinToken()));
     expect(await Promise.all(outcomes)).toEqual(["UNAUTHORIZED", limited]);
+  }));
+
+test("a restore ends the guard with the saved rotation", () =>
+  withCluster({}, async (scene) => {
+    await scene.startRotation();
+    const store = new Store();
+    store.amend({ records: scene.leader.node.records.list("join/").map(({ name, value }) => ({ name, value })) });
+    expect([endSavedRotation(store), store.records.get(guardRecord)]).toEqual([true, null]);
   }));
