@@ -1,6 +1,7 @@
 /** What Deno's sandbox allows. A call without its permission would prompt at a terminal, and throw elsewhere. */
 
 type Permission =
+  | { readonly name: "run" }
   | { readonly name: "sys"; readonly kind: "uid" | "gid" }
   | { readonly name: "read" | "write"; readonly path: string };
 

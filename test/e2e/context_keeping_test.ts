@@ -92,7 +92,13 @@ test(
     await client.ok(`proa get k -e https://${b.service}`);
     await client.ok(`PROA_CONNECTION=$(cat ada.json) proa get k && proa get k --cert own/ada.crt`);
     expect(existsSync(join(client.home, directory, "state.json"))).toBe(false);
+    await client.ok("proa get k");
+    // A command was killed while it asked the cluster.
+    const state = JSON.parse(textOf(client, `${directory}/state.json`));
+    const attempt = { from: 0, until: Date.now() + 3_600_000, failures: 0, pid: Number(await client.ok("echo $$")) };
+    writeFileSync(join(client.home, directory, "state.json"), JSON.stringify({ ...state, digest: undefined, attempt }));
     await client.ok("proa lock job -- true");
+    expect(textOf(client, `${directory}/state.json`)).not.toContain("attempt");
     expect(await client.ok("proa context ls")).toContain(b.service);
     await b.kill();
     await a.admin.removeMember(2);

@@ -1,10 +1,11 @@
 /** Gives a saved context its keeper. Every command loads this file, so the code that writes is loaded on first use. */
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import process from "node:process";
 import { isPermitted, mayReadUserIds } from "../../lib/deno_permissions.ts";
 import { unlessFailed } from "../../lib/errors.ts";
 import { canonicalPath } from "../../lib/same_file.ts";
-import { orNull, succeeds } from "../../lib/system_errors.ts";
+import { hasCode, orNull, succeeds } from "../../lib/system_errors.ts";
 import { ClientFiles } from "../../net/tls/client_files.ts";
 import type { ClientMaterial, TlsPaths } from "../../net/tls/credentials.ts";
 import { completePaths, fingerprintFiles, readMaterial } from "../../net/tls/files.ts";
@@ -67,8 +68,19 @@ function isOfNode({ cert }: TlsPaths): boolean {
   return member !== null && isPermitted({ name: "read", path: member }) && existsSync(member);
 }
 
+/** A process in another container seems to have ended, which only costs a second request. */
+function hasEnded(id: number): boolean {
+  try {
+    if (isPermitted({ name: "run" })) process.kill(id, 0);
+    return false;
+  } catch (error) {
+    return hasCode(error, "ESRCH");
+  }
+}
+
 class ContextFiles implements ContextStorage {
   readonly copyId: string;
+  readonly processes = { ownId: process.pid, hasEnded };
   private cached: { readonly fingerprint: string; readonly material: ClientMaterial } | null = null;
 
   constructor(
@@ -86,7 +98,9 @@ class ContextFiles implements ContextStorage {
     const saved = unlessFailed(() => readContexts(this.env))?.contexts.get(this.name);
     if (saved === undefined) return null;
     // Deno throws for a path outside its permissions.
-    const paths = orNull(() => completePaths({ ca: saved.ca ?? null, cert: saved.cert ?? null, key: saved.key ?? null }));
+    const paths = orNull(() =>
+      completePaths({ ca: saved.ca ?? null, cert: saved.cert ?? null, key: saved.key ?? null }),
+    );
     const material = paths && orNull(() => unlessFailed(() => this.materialIn(paths)));
     if (paths === null || material === null) return null;
     const { ca = null, cert = null, key = null } = material;

@@ -132,7 +132,8 @@ export class ContextKeeper implements AnnouncementListener {
     const { expiry: final } = known.state;
     if (final === undefined && (pending === null || failed === undefined)) return null;
     const expiry = final ?? (await this.options.storage.inspect(known.cert).then(expiryOf, () => null));
-    if (expiry === null || this.options.platform.wallTime() < expiry.warn_at) return null;
+    const now = this.options.platform.wallTime();
+    if (expiry === null || now < expiry.warn_at || now >= expiry.expires_at) return null; // the nodes report the expiry itself
     const reason = final === undefined ? `its renewal failed: ${failed}` : "the cluster does not renew it";
     return { expiresAt: expiry.expires_at, reason };
   }
@@ -243,7 +244,13 @@ export class ContextKeeper implements AnnouncementListener {
     const { storage, platform, trace } = this.options;
     const limitMs = Math.min(requestMs.max, requestMs.min + 3 * announcement.elapsedMs);
     const now = platform.wallTime();
-    const attempt = { failures: 0, ...this.lastAttempt(context), from: now, until: now + 2 * limitMs };
+    const attempt = {
+      failures: 0,
+      ...this.lastAttempt(context),
+      from: now,
+      until: now + 2 * limitMs,
+      pid: storage.processes?.ownId,
+    };
     // The claim keeps other processes from asking too, and shows that this one could save the response.
     let current: KnownContext = { ...context, state: { ...context.state, attempt } };
     if (!(await this.replace(context, { state: current.state }))) return false;
@@ -293,8 +300,12 @@ export class ContextKeeper implements AnnouncementListener {
 
   /** A clock that was set back ends a pause, instead of extending it. */
   private isBlocked(context: KnownContext): boolean {
-    const now = this.options.platform.wallTime();
-    return [this.failure, context.state.attempt].some((each) => each && each.from <= now && now < each.until);
+    const { platform, storage } = this.options;
+    const now = platform.wallTime();
+    const isAbandoned = ({ pid }: Attempt): boolean => pid !== undefined && storage.processes?.hasEnded(pid) === true;
+    return [this.failure, context.state.attempt].some(
+      (each) => each && each.from <= now && now < each.until && !isAbandoned(each),
+    );
   }
 }
 

@@ -37,6 +37,8 @@ export interface Expiry {
 export interface Attempt {
   readonly from: number;
   readonly until: number;
+  /** The id of the process, while the attempt lasts. */
+  readonly pid?: number | undefined;
   /** How many attempts in a row have failed. */
   readonly failures: number;
   /** Why the last of them failed. */

@@ -33,6 +33,8 @@ export interface CertificateFacts {
 export interface ContextStorage {
   /** Tells this copy of the context from other copies of the same connection file. */
   readonly copyId: string;
+  /** Lets a keeper take over at once from a process that was killed. Without it, the keeper waits for a few seconds. */
+  readonly processes?: { readonly ownId: number; hasEnded(id: number): boolean };
   /** Null if the context has been removed, or cannot be read at the moment. Never throws. */
   read(): StoredContext | null;
   /**
