@@ -169,7 +169,7 @@ export async function renewalSteps({ globals, env }: Context): Promise<readonly 
   }
   const saved = name === undefined ? undefined : readContexts(env).contexts.get(name);
   if (name === undefined || saved === undefined) return null;
-  const { usesImportedFiles } = await import("./context_store.ts");
+  const { usesImportedFiles } = await import("../../src/client/context/store.ts");
   if (!usesImportedFiles(env, name, connectionSettings(globals, env))) return null;
   const { file, command } = await exportCommand(saved, () => saved.cert && readFileSync(saved.cert, "utf8"));
   return [

@@ -2,7 +2,7 @@
 import { checkCertificates, connectionSummary, rejectExpired, serialOf } from "./connection_details.ts";
 import { checkReplacement } from "./renewal.ts";
 import { abandonedSerial, revocationAdvice, withRenewalOf } from "./saved_certificate.ts";
-import { changeContexts, withImportedContext } from "../../client/context_store.ts";
+import { changeContexts, withImportedContext } from "../../../src/client/context/store.ts";
 import type { Context } from "../../context.ts";
 import { readText } from "../../input/text_file.ts";
 import { escapeControls } from "../../output/escape.ts";
@@ -34,7 +34,7 @@ export function importContext(request: ImportRequest, context: Context): void {
   let plan: Plan = { connection: given, use: false, abandoned: null, notes: [] };
   let after: Contexts;
   try {
-    after = changeContexts(context, (all) => {
+    after = changeContexts(env, (all) => {
       plan = planOf(request, given, all);
       const { endpoints, space, user, password, ca, cert, key } = plan.connection;
       return withImportedContext(all, env, { name, endpoints, space, user, password, ca, key, cert }, plan);

@@ -1,7 +1,12 @@
 /** Implements the subcommands of `proa context` that only edit or list the contexts file. */
 import { abandonedSerial, revocationAdvice, savedDetails } from "./saved_certificate.ts";
 import { connectionSettings } from "../../client/contexts.ts";
-import { changeContexts, usesImportedFiles, withoutContext, withSavedContext } from "../../client/context_store.ts";
+import {
+  changeContexts,
+  usesImportedFiles,
+  withoutContext,
+  withSavedContext,
+} from "../../../src/client/context/store.ts";
 import { securityOf } from "../../client/security.ts";
 import type { Context, Environment } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
@@ -15,7 +20,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { unsetCommand } from "../../../src/lib/shell_quote.ts";
 
 export async function add(request: RequestOf<"context add">, context: Context): Promise<void> {
-  const { env, globals, output, runtime } = context;
+  const { env, globals, output } = context;
   const { name } = request;
   const { endpoints, password, token, ...rest } = connectionSettings(globals, env);
   if (endpoints === undefined) throw usageError("context add", "--endpoints is required");
@@ -28,7 +33,7 @@ export async function add(request: RequestOf<"context add">, context: Context): 
   await security.materialFor(endpoints[0] ?? ""); // reports unusable certificate files before they are saved
   const secret = rest.user === undefined ? { token } : { password };
   const saved = { endpoints, ...rest, ...secret };
-  const after = changeContexts({ env, runtime }, (all) => {
+  const after = changeContexts(env, (all) => {
     const changed = withSavedContext(rejectTaken(all), name, saved, request);
     if (request.use) rejectOverride(changed, env);
     return changed;
@@ -37,9 +42,9 @@ export async function add(request: RequestOf<"context add">, context: Context): 
   output.confirmation({ name, current }, `added context ${name}${current ? " (current)" : ""}`);
 }
 
-export function use({ name, none }: RequestOf<"context use">, { env, output, runtime }: Context): void {
+export function use({ name, none }: RequestOf<"context use">, { env, output }: Context): void {
   if (none === (name !== undefined)) throw usageError("context use", "give either a name or --none");
-  changeContexts({ env, runtime }, (all) => {
+  changeContexts(env, (all) => {
     const changed = { ...all, current: name ?? null };
     rejectOverride(changed, env);
     return changed;
@@ -76,13 +81,13 @@ export function ls(_request: unknown, { env, output }: Context): void {
   output.result({ current, contexts: listed }, () => table(columns, rows));
 }
 
-export async function rm({ name, yes }: RequestOf<"context rm">, { env, output, runtime }: Context): Promise<void> {
+export async function rm({ name, yes }: RequestOf<"context rm">, { env, output }: Context): Promise<void> {
   const saved = contextNamed(readContexts(env), name);
   const isImported = usesImportedFiles(env, name, saved);
   const files = isImported ? " and its imported certificates" : "";
   await confirmAtTerminal({ yes }, output, () => `Remove the context ${name}${files}?`);
   const abandoned = isImported ? abandonedSerial(saved) : null;
-  const { current } = changeContexts({ env, runtime }, (all) => withoutContext(all, name));
+  const { current } = changeContexts(env, (all) => withoutContext(all, name));
   output.confirmation({ removed: name, current }, `removed context ${name}`);
   if (abandoned !== null) output.note(revocationAdvice("its certificate", abandoned));
 }
