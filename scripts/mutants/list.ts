@@ -4,6 +4,7 @@ import { levelMutants } from "./levels.ts";
 import { answersMutants } from "./answers.ts";
 import { clientMutants } from "./clients.ts";
 import { certificateMutants } from "./certificates.ts";
+import { contextMutants } from "./contexts.ts";
 import { datagramsMutants } from "./datagrams.ts";
 import { departureMutants } from "./departures.ts";
 import { diskMutants } from "./disk.ts";
@@ -83,6 +84,7 @@ export const mutants: readonly Mutant[] = [
   ...regressionMutants,
   ...wholeNodeMutants,
   ...clientMutants,
+  ...contextMutants,
   ...queueMutants,
   ...departureMutants,
   ...routingMutants,
