@@ -86,9 +86,9 @@ export async function recoverDirectory(
     const membership = newMembership({ voters: [nodeId], servers: [self] });
     if (replica === null) {
       store.raiseLevel(featureLevels.epochs);
+      markLostRenewals(store);
       endSavedRotation(store);
       if (hadOtherMembers(survivor)) markCaInherited(store);
-      markLostRenewals(store);
       inheritLineage(store, survivor.identity.clusterId);
       recordRecovery(store, survivor.identity.clusterId);
     } else {

@@ -138,9 +138,9 @@ function newCluster(
   assert(hosted.length + missing.length === store.spaces.list.length, "a space is neither restored nor reported");
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
   if (replica === null) store.raiseLevel(featureLevels.epochs);
+  const hasMarkedRenewals = markLostRenewals(store);
   const hasEndedRotation = endSavedRotation(store);
   const hasMarkedCa = markCaInherited(store);
-  const hasMarkedRenewals = markLostRenewals(store);
   const hasInherited = replica === null && main.clusterId !== undefined && inheritLineage(store, main.clusterId);
   if (withoutAuth) store.disableAuth();
   const revision = (replica ?? store).revision + bumpRevision;

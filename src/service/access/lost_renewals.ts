@@ -9,34 +9,48 @@ import { ProaError } from "../../lib/errors.ts";
 import type { RecordChange } from "../../wire/mod.ts";
 import { type Call, catchUp } from "../call.ts";
 import { changeRecords } from "../cluster/records.ts";
-import type { Records } from "../join/join_records.ts";
+import { authorityIn, type Records } from "../join/join_records.ts";
+import type { ServiceContext } from "../context.ts";
 import { ownCaller } from "./access.ts";
 import { isRenewable, issuedIn, lastExpiryOf, type RenewableCertificate, updateChange } from "./certificate_records.ts";
+import { ownCasOf } from "./own_cas.ts";
 
-/** Holds a time that the restored state had reached, in milliseconds since 1970. */
+interface RestoreMark {
+  /** A time that the restored state had reached. Milliseconds since 1970. */
+  readonly savedAt: number;
+  /** The certificate of the old CA, if the state was saved during a rotation. */
+  readonly previousCa?: string | undefined;
+}
+
+/** Holds a {@link RestoreMark}. */
 const restoredRecord = "certificate/restored";
 
-/** The mark for a restored state whose last write was at `writtenAt`. Null if no renewal can have been lost. */
+/**
+ * The mark for a restored state whose last write was at `writtenAt`, and whose rotation has not been ended yet. Null if no
+ * renewal can have been lost.
+ */
 export function restoreMark(records: Records, writtenAt: number): RecordChange | null {
   const renewable = issuedIn(records).filter(isRenewable);
   if (renewable.length === 0 || records.get(restoredRecord) !== null) return null;
   const signedAt = renewable.map(({ expiresAt = 0, lifetimeMs }) => expiresAt - lifetimeMs);
-  return { name: restoredRecord, value: String(Math.max(writtenAt, ...signedAt)) };
+  const mark: RestoreMark = {
+    savedAt: Math.max(writtenAt, ...signedAt),
+    previousCa: authorityIn(records)?.previous?.cert,
+  };
+  return { name: restoredRecord, value: JSON.stringify(mark) };
 }
 
 /** Replaces the mark, and returns whether this node had one. Call it before taking a record for expired. */
 export async function allowForLostRenewals(call: Call): Promise<boolean> {
-  const { node, platform } = call.context;
+  const { node } = call.context;
   const isMarked = node.records.get(restoredRecord) !== null;
   const own = { ...call, caller: ownCaller };
   for (let mark; (mark = node.records.get(restoredRecord)) !== null; await catchUp(call)) {
     const { records } = node;
-    const savedAt = Number(mark.value);
     const removal = { name: restoredRecord, value: null, ifRevision: mark.revision };
-    const updates = issuedIn(records)
-      .filter(isRenewable)
-      .filter((one) => lastExpiryOf(one) >= savedAt)
-      .map((one) => updateChange(records, extended(one, savedAt, platform.wallTime())));
+    const updates = extendedRecords(call.context, JSON.parse(mark.value) as RestoreMark).map((one) =>
+      updateChange(records, one),
+    );
     await changeRecords(own, [...updates, removal]).catch((error: unknown) => {
       if (!(error instanceof ProaError) || error.code !== "TOO_LARGE") throw error;
       return changeRecords(own, [removal]); // the records that are still valid must go on renewing
@@ -45,10 +59,26 @@ export async function allowForLostRenewals(call: Call): Promise<boolean> {
   return isMarked;
 }
 
-function extended(record: RenewableCertificate, savedAt: number, now: number): RenewableCertificate {
-  const mayLastUntil = now + record.lifetimeMs;
-  const machines = record.machines?.map((machine) =>
-    machine.expiresAt < savedAt ? machine : { ...machine, expiresAt: mayLastUntil, isAssumed: true as const },
-  );
-  return { ...record, mayLastUntil, ...(machines && { machines }) };
+/** A client of the old CA may have renewed during the rest of the saved rotation. */
+function extendedRecords(
+  context: ServiceContext,
+  { savedAt, previousCa }: RestoreMark,
+): readonly RenewableCertificate[] {
+  const { node, platform } = context;
+  // The CA of the restored state, although another rotation may have begun since.
+  const restored = ownCasOf(context).at(-1)?.keyId;
+  const previous = previousCa === undefined ? undefined : platform.cryptography.keyIdOf(previousCa);
+  const wasValid = (ca: string | undefined, expiresAt: number): boolean =>
+    expiresAt >= savedAt && (ca === restored || ca === previous);
+  if (restored === undefined) return [];
+  return issuedIn(node.records)
+    .filter(isRenewable)
+    .filter((record) => wasValid(record.ca, lastExpiryOf(record)))
+    .map((record) => {
+      const mayLastUntil = platform.wallTime() + record.lifetimeMs;
+      const machines = record.machines
+        ?.filter(({ ca, expiresAt }) => wasValid(ca, expiresAt))
+        .map(({ name }) => ({ name, ca: restored, expiresAt: mayLastUntil, isAssumed: true as const }));
+      return { ...record, ca: restored, mayLastUntil, ...(machines && { machines }) };
+    });
 }
