@@ -1,9 +1,10 @@
-/** Stores a certificate that an administrator adds or issues, within the limits of the list. */
+/** Writes the records of unrevoked certificates, within the limits of the list. */
 import { ProaError } from "../../lib/errors.ts";
 import type { RecordChange } from "../../wire/mod.ts";
-import type { Call } from "../call.ts";
+import { type Call, catchUp } from "../call.ts";
 import { changeRecords } from "../cluster/records.ts";
 import { type Records, rotationRecord } from "../join/join_records.ts";
+import { ownCaller } from "./access.ts";
 import { withoutSuccessor } from "./certificate_expiry.ts";
 import {
   certificateId,
@@ -50,8 +51,23 @@ export async function storeListed(
   ]);
 }
 
+/**
+ * Replaces records for a caller that need not have the role root, and then catches up. Returns false if `records`, from
+ * which the caller has decided, are outdated.
+ */
+export async function updateListed(
+  call: Call,
+  records: Records,
+  updated: readonly StoredCertificate[],
+): Promise<boolean> {
+  const changes = [...unlessRotationBegins(records), ...updated.map((one) => updateChange(records, one))];
+  const isStored = await changeRecords({ ...call, caller: ownCaller }, changes);
+  await catchUp(call);
+  return isStored;
+}
+
 /** Rejects a change that was decided without a rotation, and would be applied during one. */
-export function unlessRotationBegins(records: Records): readonly RecordChange[] {
+function unlessRotationBegins(records: Records): readonly RecordChange[] {
   return records.get(rotationRecord) === null ? [{ name: rotationRecord, value: null, ifRevision: 0 }] : [];
 }
 

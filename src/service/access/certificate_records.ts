@@ -5,6 +5,7 @@
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
+import { fieldsIn } from "../../lib/json.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { firstSerialOf, type Serial, serialForms } from "../../net/tls/serial_number.ts";
 import { issuedRecordPrefix, revokedRecordPrefix } from "../../store/mod.ts";
@@ -112,8 +113,9 @@ function parse(records: Records): ParsedRecords {
   });
 }
 
+/** Root can write any text into a record, and each node reads the revocations when it applies them. */
 function storedIn(record: { readonly value: string }): StoredCertificate {
-  return parsedValues.getOrInsertComputed(record, ({ value }) => JSON.parse(value) as StoredCertificate);
+  return parsedValues.getOrInsertComputed(record, ({ value }) => fieldsIn(value) as unknown as StoredCertificate);
 }
 
 /** Format (0.7.0): only the record of a host's certificate has a key id, and only in `host`. */

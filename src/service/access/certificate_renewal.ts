@@ -11,29 +11,21 @@ import { groupZero } from "../group.ts";
 import { caRecord } from "../join/join_records.ts";
 import { leftBy, withMachine } from "./certificate_machines.ts";
 import {
-  certificateId,
   isRenewable,
-  issuedIn,
-  keyOf,
   lastExpiryOf,
   recordOf,
-  recordsOfKey,
   type RenewableCertificate,
-  revocationOf,
   type StoredCertificate,
 } from "./certificate_records.ts";
-import { acceptsClaims } from "./certificate_vouching.ts";
 import { ownCasOf, signerOf } from "./own_cas.ts";
 
 /** What a client's request leads to, under the applied records. */
 export type RenewalStep =
-  /** The first of `records` is that of the certificate. Decide again once they are stored. */
-  | { readonly kind: "store"; readonly change: Change; readonly records: readonly StoredCertificate[] }
+  /** Decide again once `records` are stored. */
+  | { readonly kind: "store"; readonly records: readonly StoredCertificate[] }
   /** The record grants a successor, which may now be signed. */
   | { readonly kind: "sign"; readonly record: RenewableCertificate & { readonly renewedAt: number } }
   | { readonly kind: "none" };
-
-type Change = "claim" | "contest" | "use";
 
 export interface RenewalRequest {
   readonly certificate: ClientCertificate;
@@ -59,7 +51,7 @@ export function renewalStep(context: ServiceContext, request: RenewalRequest): R
   const signer = acceptedSigner(context, certificate);
   if (signer === null || newestCa === undefined) return { kind: "none" };
   const record = validRecordOf(context, certificate);
-  if (record === null) return claimStep(context, certificate);
+  if (record === null) return { kind: "none" };
 
   // The holder of a recorded key and of the CA key can give a certificate any expiry.
   const expiresAt = Math.min(certificate.expiresAt, lastExpiryOf(record));
@@ -74,7 +66,7 @@ export function renewalStep(context: ServiceContext, request: RenewalRequest): R
   }
   if (next === record) return { kind: "none" };
   const isNewMachine = record.machines?.some(({ name }) => name === machine) !== true;
-  return { kind: "store", change: "use", records: [next, ...(isNewMachine ? leftBy(machine, record, records) : [])] };
+  return { kind: "store", records: [next, ...(isNewMachine ? leftBy(machine, record, records) : [])] };
 }
 
 /** When `certificate` is due for renewal, in milliseconds since 1970. Null if it is not renewed. */
@@ -84,7 +76,7 @@ export function renewalTimeOf(context: ServiceContext, certificate: ClientCertif
 }
 
 /** `record` with a successor that `ca` signs at `now`. */
-export function renewed(record: RenewableCertificate, ca: string, now: number): RenewableCertificate {
+function renewed(record: RenewableCertificate, ca: string, now: number): RenewableCertificate {
   const renewedAt = wholeSeconds(now);
   return { ...record, ca, renewedAt, expiresAt: Math.max(record.expiresAt ?? 0, renewedAt + record.lifetimeMs) };
 }
@@ -104,7 +96,7 @@ export function wholeSeconds(ms: number): number {
 }
 
 /** The key id of the CA of `certificate`. Null unless a new connection could use the certificate under its own name. */
-function acceptedSigner(context: ServiceContext, certificate: ClientCertificate): string | null {
+export function acceptedSigner(context: ServiceContext, certificate: ClientCertificate): string | null {
   const { rules, revoked } = context.access;
   if (!recordsKeys(context) || certificate.expiresAt < context.platform.wallTime()) return null;
   if (revoked.check({ certificate }) !== null) return null;
@@ -121,29 +113,4 @@ function validRecordOf(context: ServiceContext, certificate: ClientCertificate):
 function dueAt(context: ServiceContext, certificate: ClientCertificate, record: RenewableCertificate): number {
   if (signerOf(context, certificate) !== ownCasOf(context)[0]) return 0;
   return Math.min(certificate.expiresAt, lastExpiryOf(record)) - record.lifetimeMs / 2;
-}
-
-/**
- * Format (0.7.0): a record has no key. The first client that presents the listed certificate supplies the key, and a second
- * key shows that one of the two is forged. While a forger is expected, a claim changes no key and ends no renewal.
- */
-function claimStep(context: ServiceContext, certificate: ClientCertificate): RenewalStep {
-  const { records } = context.node;
-  const { serialNumber: serial, issuer, commonName, keyId, expiresAt } = certificate;
-  const id = certificateId({ serial, issuer: issuer ?? "" });
-  const record = issuedIn(records).find((one) => certificateId(one) === id && one.name === commonName);
-  if (record === undefined || revocationOf(records, record) !== null) return { kind: "none" };
-  if (recordsOfKey(records, keyId).length > 0) return { kind: "none" };
-  const isAccepted = acceptsClaims(context);
-  if (record.isClaimed) {
-    const { keyId: _, isClaimed: _claimed, ...withoutKey } = record;
-    if (!isAccepted && record.isContested) return { kind: "none" };
-    const contested = isAccepted ? { ...withoutKey, lifetimeMs: null } : record;
-    return { kind: "store", change: "contest", records: [{ ...contested, isContested: true }] };
-  }
-  const isOpen = keyOf(record) === undefined && record.lifetimeMs === undefined;
-  const isListed = record.expiresAt === expiresAt && record.ca === signerOf(context, certificate)?.keyId;
-  if (!isAccepted || !isOpen || !isListed) return { kind: "none" };
-  const claimed = { ...record, keyId, lifetimeMs: lifetimeOf(serial, certificate), isClaimed: true } as const;
-  return { kind: "store", change: "claim", records: [claimed] };
 }

@@ -6,10 +6,8 @@ import { pause } from "../../lib/sleep.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { type Call, catchUp, remainingMs } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
-import { groupZero } from "../group.ts";
-import { isInheritedCa } from "../join/inherited_ca.ts";
-import { authorityIn } from "../join/join_records.ts";
 import { ownCaller } from "./access.ts";
+import { claimKey } from "./certificate_claims.ts";
 import { endTest, issuedIn, recordOf } from "./certificate_records.ts";
 import { ownCasOf, signerOf } from "./own_cas.ts";
 
@@ -21,6 +19,7 @@ const pollMs = 50;
 export async function canVouch(call: Call): Promise<boolean> {
   const { context } = call;
   const deadline = context.clock.now() + Math.min(listingWaitMsMax, remainingMs(call) / 2);
+  await claimKey(call);
   while (!isGenuine(call)) {
     if (context.clock.now() >= deadline || !mayBeUnlistedHost(call)) return false;
     await pause(context.clock, pollMs);
@@ -57,16 +56,4 @@ function mayBeUnlistedHost({ context, caller: { credentials } }: Call): boolean 
   const { records, clusterId, servers } = context.node;
   const hosts = issuedIn(records).filter((one) => one.host?.clusterId === clusterId && one.ca === ca.keyId);
   return servers.some(({ id }) => !hosts.some(({ host }) => host?.node === id));
-}
-
-/**
- * Whether the first client that presents a certificate of a record without a key is taken for its owner. That requires
- * that no rotation runs, and that the cluster knows of no disk outside it with the key of its CA.
- */
-export function acceptsClaims({ node }: ServiceContext): boolean {
-  const authority = authorityIn(node.records);
-  if (authority === null || authority.previous !== undefined) return false;
-  const { cert, unknownTo = [] } = authority;
-  if (isInheritedCa(node.records, cert)) return false;
-  return node.status(groupZero).members.retired.every((id) => unknownTo.includes(id));
 }

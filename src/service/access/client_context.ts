@@ -3,18 +3,16 @@ import type { Json } from "../../api/types.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { type Call, catchUp } from "../call.ts";
-import { changeRecords } from "../cluster/records.ts";
 import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
 import { caRecord } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
-import { ownCaller } from "./access.ts";
 import { auditChange } from "./audit.ts";
+import { claimKey } from "./certificate_claims.ts";
 import { signClient, trustedText, withChain } from "./certificate_issue.ts";
 import { newestSerialOf } from "./certificate_json.ts";
-import { unlessRotationBegins } from "./certificate_list.ts";
+import { updateListed } from "./certificate_list.ts";
 import { machineName } from "./certificate_machines.ts";
-import { type StoredCertificate, updateChange } from "./certificate_records.ts";
 import { type RenewalRequest, renewalStep, renewalTimeOf } from "./certificate_renewal.ts";
 import { allowForLostRenewals } from "./lost_renewals.ts";
 import { ownCasOf } from "./own_cas.ts";
@@ -75,26 +73,21 @@ export function contextDigest(context: ServiceContext, certificate: ClientCertif
  */
 async function renew(call: Call, request: RenewalRequest): Promise<Successor | null> {
   const { context } = call;
-  const audit = (change: string, record: StoredCertificate): void => {
-    const fields = { change, serial: newestSerialOf(record), name: record.name ?? null, machine: request.machine };
-    auditChange(context.access.audit, call.caller, { event: "certificate", ...fields });
-  };
+  await claimKey(call);
   for (;;) {
     const { records } = context.node;
     const step = renewalStep(context, request);
     if (step.kind === "none") return null;
-    if (step.kind === "sign") {
-      const { name, serial: firstSerial, renewedAt: signedAt, lifetimeMs } = step.record;
-      const publicKey = context.platform.cryptography.publicKeyIn(request.certificate);
-      const leaf = await signClient(context, { name, publicKey, signedAt, lifetimeMs, firstSerial });
-      if (context.node.records.get(caRecord) !== records.get(caRecord)) continue;
-      audit("renew", step.record);
-      return { certificate: withChain(context, leaf), dueAt: signedAt + lifetimeMs / 2 };
+    if (step.kind === "store") {
+      await updateListed(call, records, step.records);
+      continue;
     }
-    const changes = [...unlessRotationBegins(records), ...step.records.map((one) => updateChange(records, one))];
-    // The caller need not have the role root.
-    const isStored = await changeRecords({ ...call, caller: ownCaller }, changes);
-    if (isStored && step.change !== "use") for (const record of step.records) audit(step.change, record);
-    await catchUp(call);
+    const { name, serial: firstSerial, renewedAt: signedAt, lifetimeMs } = step.record;
+    const publicKey = context.platform.cryptography.publicKeyIn(request.certificate);
+    const leaf = await signClient(context, { name, publicKey, signedAt, lifetimeMs, firstSerial });
+    if (context.node.records.get(caRecord) !== records.get(caRecord)) continue;
+    const fields = { serial: newestSerialOf(step.record), name, machine: request.machine };
+    auditChange(context.access.audit, call.caller, { event: "certificate", change: "renew", ...fields });
+    return { certificate: withChain(context, leaf), dueAt: signedAt + lifetimeMs / 2 };
   }
 }
