@@ -15,7 +15,9 @@ test.skipIf(browserIsMissing !== null)(
     const token = await host.token();
     using root = clientOf(host);
     await addUsers(root);
-    await host.ok("proa context export --for ada > ada.json && proa context export --for eve --days 5 > eve.json");
+    await host.ok(
+      "proa context export --for ada > ada.json && proa context export --for eve --days 5 --no-renew > eve.json",
+    );
     using ada = clientOf(host, { credentials: { user: "ada", password: "pw" } });
     await withPage("about:blank", async (page) => {
       await withUi(page, host, { query: "?view=access" }, async () => {
@@ -33,6 +35,8 @@ test.skipIf(browserIsMissing !== null)(
         await searchesKeys(page, root, host);
       });
       await namesItsTarget(page, root, host);
+      await host.ok("proa context use shown");
+      await withUi(page, host, { query: "?view=access" }, () => namesHoldersOfOldCa(page, host));
     });
   }),
 );
@@ -67,7 +71,7 @@ async function listsAccess(page: Page, token: string): Promise<void> {
     "app read and write prefix app/ read key motd 1",
   ]);
   expect(await rowsOf("Certificates")).toContainEqual(expect.stringMatching(/^ada [\dA-F]+ \d{4}-\S+ \S+ valid/));
-  expect((await rowsOf("Certificates"))[0]).toMatch(/^eve .* expires in \d days, no successor/);
+  expect((await rowsOf("Certificates"))[0]).toMatch(/^eve .* expires in \d days never/);
   expect(await textsOf(page.locator("main .head .command"))).toEqual(
     ["auth status", "user ls", "role ls", "cert ls", "token ls"].map((words) =>
       expect.stringMatching(`^proa ${words} --cluster-id [\\w-]+$`),
@@ -109,6 +113,19 @@ async function revokesAfterConfirmation(page: Page, { admin }: Client): Promise<
   await confirmation.getByRole("button", { name: "Revoke permanently" }).click();
   await page.locator("[data-certificate]", { hasText: /ada.*revoked/ }).waitFor();
   await page.getByText("The user ada still has a password").waitFor();
+}
+
+async function namesHoldersOfOldCa(page: Page, host: LocalHost): Promise<void> {
+  const onLaptop = `XDG_CONFIG_HOME=${host.home}/holder proa`;
+  await host.ok(`proa context export --for '<b>bob</b>' | ${onLaptop} context import - && ${onLaptop} whoami`);
+  await host.ok("proa cert rotate --yes");
+  const row = page.locator("[data-certificate]", { hasText: /^<b>bob<\/b>/ });
+  await row.getByText("holds old CA").waitFor();
+  expect(await textsOf(row)).toEqual([expect.stringMatching(/ automatic \S+ \(old CA\)/)]);
+  await expectPresentable(page, "rotation");
+  await host.ok(`${onLaptop} whoami`);
+  await row.getByText("valid").waitFor();
+  expect(await row.textContent()).not.toContain("old CA");
 }
 
 /** Returns a revision that has changed several keys. */
