@@ -190,6 +190,11 @@ function targetOfSerial(known: readonly StoredCertificate[], text: string): Stor
 function targetOfPem(context: ServiceContext, known: readonly StoredCertificate[], text: string): StoredCertificate {
   const { cryptography } = context.platform;
   const leaf = findLeaf(revoking, text, cryptography);
+  const keyId = cryptography.keyIdOf(leaf.pem);
+  // An operator keeps the exported file, whose renewals outlive its CA.
+  const renewed = known.findLast((one) => keyOf(one) === keyId && one.name === leaf.name);
+  if (renewed !== undefined && !ownCasIn(context.node.records).some((ca) => cryptography.hasSigned(ca, leaf.pem)))
+    return renewed;
   const described = describe(context, { leaf, text }, revoking);
   // The revocation would succeed in the wrong cluster. A node without TLS cannot tell.
   if (described.isUnverified === true && context.trustedCas() !== "")
@@ -198,7 +203,6 @@ function targetOfPem(context: ServiceContext, known: readonly StoredCertificate[
       proa`context ls`,
     ]);
   // An old copy of a host's certificate is not listed, but may have the key that the host still uses.
-  const keyId = cryptography.keyIdOf(leaf.pem);
   const host = known.find((one) => one.host?.keyId === keyId)?.host;
   const listed = findKnown(known, described);
   const expiresAt = Math.max(listed?.expiresAt ?? 0, described.expiresAt ?? 0);
