@@ -156,6 +156,18 @@ test.each([
   }),
 );
 
+test("the exported file revokes its renewals after its CA has ended", () =>
+  withOwnCa(async ({ leader, callOn, presented, issue, renew, sign, rotate, endRotation }) => {
+    const pair = await issue();
+    await rotate();
+    const certificate = presented(await renew(pair));
+    await endRotation();
+    const foreign = await rejection(revokeCertificate(callOn(), { certificate: (await sign("shop")).cert }));
+    expect(foreign.message).toContain("has not signed it");
+    await revokeCertificate(callOn(), { certificate: pair.cert });
+    expect(leader.service.context.access.revoked.check({ certificate })?.reason).toBe("certificate_revoked");
+  }));
+
 test("a restored record without a key revokes the renewals that it does not know", () =>
   withOwnCa(async ({ world, leader, callOn, presented, listWithoutKey, renew, issued }) => {
     const pair = await listWithoutKey();
@@ -352,7 +364,7 @@ test("the first command of root after the upgrade can issue a certificate", () =
     expect((await list()).certificates.map(({ renewable }) => renewable)).toEqual([true, true]);
   }));
 
-test("during a rotation, neither a token nor the old key of a host gets a key recorded", () =>
+test("during a rotation, a new token gets a key recorded, but the old key of a host does not", () =>
   withOwnCa(async ({ leader, callOn, callerOf, presented, issue, sign, rotate }) => {
     const { access } = leader.service.context;
     const ofHost = await sign("root");
@@ -361,11 +373,12 @@ test("during a rotation, neither a token nor the old key of a host gets a key re
       clusterId: leader.node.clusterId,
       keyId: presented(ofHost).keyId,
     });
-    const token = await access.tokenOf(access.rules.users.get("root"), 60_000);
-    const callers = [callerOf(presented(ofHost)), callerOf(null, `Bearer ${token}`)];
-    for (const caller of callers) await issue({}, callOn(leader, caller));
+    const asHost = () => callOn(leader, callerOf(presented(ofHost)));
+    await issue({}, asHost());
     await rotate();
-    for (const caller of callers) expect((await rejection(issue({}, callOn(leader, caller)))).code).toBe("FORBIDDEN");
+    expect((await rejection(issue({}, asHost()))).code).toBe("FORBIDDEN");
+    const token = await access.tokenOf(access.rules.users.get("root"), 60_000);
+    await issue({}, callOn(leader, callerOf(null, `Bearer ${token}`)));
   }));
 
 test("a key is issued to one user, and never again after its revocation", () =>

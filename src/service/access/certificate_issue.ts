@@ -140,7 +140,7 @@ function checkUser({ access: { rules } }: ServiceContext, name: string): void {
 function unrecordedCallerError({ caller }: Call): ProaError {
   const hasToken = caller.identity.kind !== "nobody" && caller.identity.secret !== undefined;
   const reason = hasToken
-    ? "an access token can be forged until the rotation of the CA has ended"
+    ? "an old disk has the secret of the access token that this request uses"
     : "the cluster has not recorded the key of the certificate that this request uses";
   return new ProaError("FORBIDDEN", `Cannot ${action}: ${reason}`, {
     hint: "run the command on a host of the cluster, or give the password of a user with the role root",

@@ -6,6 +6,7 @@ import { pause } from "../../lib/sleep.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { type Call, catchUp, remainingMs } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
+import { guardIn } from "../join/join_records.ts";
 import { ownCaller } from "./access.ts";
 import { claimKey } from "./certificate_claims.ts";
 import { endTest, issuedIn, recordOf } from "./certificate_records.ts";
@@ -36,9 +37,9 @@ function isGenuine({ context, caller }: Call): boolean {
   if (identity.kind === "nobody") return false;
   if (certificate?.commonName === caller.user && isRecorded(context, certificate)) return true;
   if (identity.kind === "user" && identity.since === null) return false;
-  // The old disks have the secret of the tokens, but only digests of the passwords.
+  // The old disks have only digests of the passwords, but the secret of the tokens until the guard has replaced it.
   const isPassword = identity.kind === "user" && identity.secret === undefined;
-  return isPassword || ownCasOf(context).length === 1;
+  return isPassword || ownCasOf(context).length === 1 || guardIn(context.node.records) !== null;
 }
 
 function isRecorded(context: ServiceContext, certificate: ClientCertificate): boolean {

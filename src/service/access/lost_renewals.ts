@@ -76,9 +76,9 @@ function extendedRecords(
     .filter((record) => wasValid(record.ca, lastExpiryOf(record)))
     .map((record) => {
       const mayLastUntil = platform.wallTime() + record.lifetimeMs;
-      const machines = record.machines
-        ?.filter(({ ca, expiresAt }) => wasValid(ca, expiresAt))
+      const machines = (record.machines ?? [])
+        .filter(({ ca, expiresAt }) => wasValid(ca, expiresAt))
         .map(({ name }) => ({ name, ca: restored, expiresAt: mayLastUntil, isAssumed: true as const }));
-      return { ...record, ca: restored, mayLastUntil, ...(machines && { machines }) };
+      return { ...record, ca: restored, mayLastUntil, ...(machines.length > 0 && { machines }) };
     });
 }
