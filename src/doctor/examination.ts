@@ -36,6 +36,8 @@ export interface Examination extends Survey, Assessment {
     readonly name: string;
     readonly from: number;
     readonly until: number;
+    /** Set if the context renews the certificate, and the cluster would grant that now. */
+    readonly isRenewed?: boolean;
     /** How to replace a certificate that was imported with its context. */
     readonly renewal?: Hint | undefined;
   } | null;

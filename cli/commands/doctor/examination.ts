@@ -1,5 +1,6 @@
 /** Examines a cluster through the client of a command, and adds what only this machine knows. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { adminOf } from "../../client/admin.ts";
 import { clientOf } from "../../client/client.ts";
 import { attemptsOf, leaderOf, type Survey } from "../../../src/api/cluster_view.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -16,6 +17,8 @@ import type { Examination, ReplicaHash } from "../../../src/doctor/examination.t
 import type { Security } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
+import { asProaError, ProaError } from "../../../src/lib/errors.ts";
+import { expiryWarningMs } from "../../../src/net/tls/member_certificate.ts";
 import { runningDemoServices } from "../../../src/demo/demo_services.ts";
 
 /** Throws if no node responds because the endpoints are not client ports. */
@@ -86,7 +89,15 @@ export async function ownCertificateOf(
   const { certificateDetails, parseCertificate } = await import("../../../src/net/tls/inspect.ts");
   const { name, from, until } = certificateDetails(parseCertificate(cert, "the client certificate"));
   const steps = await (await import("../../client/error_hints.ts")).renewalSteps(context);
-  return { name, from: from.getTime(), until: until.getTime(), renewal: steps ?? undefined };
+  const isRenewed = until.getTime() - Date.now() < expiryWarningMs && (await renewsCertificate(context));
+  return { name, from: from.getTime(), until: until.getTime(), isRenewed, renewal: steps ?? undefined };
+}
+
+/** A request without a machine changes nothing. A cluster that cannot answer it cannot renew either. */
+async function renewsCertificate(context: Context): Promise<boolean> {
+  if (context.authentication.keeper === undefined) return false;
+  const update = await adminOf(context).updateContext({}, { timeoutMs: reportTimeoutMs }).catch(asProaError);
+  return !(update instanceof ProaError) && update.renew_in_ms !== null;
 }
 
 /** No node has responded. Throws if the cause is on this side: certificates, ports or a short timeout. */

@@ -1,4 +1,5 @@
 /** Certificates that expire soon: those of the nodes, of the doctor itself and of other clients. Also unfinished CA rotations. */
+import { isOverdue } from "../../api/certificate_successors.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding, Severity } from "../finding.ts";
 import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
@@ -57,8 +58,11 @@ export function certificateFindings(examination: Examination): readonly Finding[
       return [expiryFinding(subject, { until, nodes, here: false, command })];
     },
   );
-  if (ownCertificate === null || !expiresSoon(ownCertificate))
-    return [...findings, ...clientFindings(examination, null)];
+  const isOwnExpiring =
+    ownCertificate?.isRenewed === true
+      ? isOverdue(ownCertificate.until - Date.now(), ownCertificate.until - ownCertificate.from - backdateMs)
+      : ownCertificate !== null && expiresSoon(ownCertificate);
+  if (ownCertificate === null || !isOwnExpiring) return [...findings, ...clientFindings(examination, null)];
   const { name, until, renewal: command = proa`cert client ${name}` } = ownCertificate;
   const subject = `the client certificate ${name}`;
   return [
