@@ -27,7 +27,7 @@ type Terms = RotationFlags & { readonly replace: string; readonly force: boolean
 const timeoutMsDefault = 60_000;
 const attemptMs = 5000;
 const pollMs = 200;
-/** A rotation that takes longer names the members that it waits for. */
+/** The command names the members that it has waited for this long. */
 const quietMs = 5000;
 
 export async function rotate(request: RequestOf<"cert rotate">, context: Context): Promise<void> {
@@ -95,7 +95,7 @@ async function requestAndWait(
   const { replace, overlapMs, force } = terms;
   const body = { replace, force, ...(overlapMs !== undefined && { overlap_ms: overlapMs }) };
   const deadline = performance.now() + (globals.timeoutMs ?? timeoutMsDefault);
-  const quietUntil = performance.now() + quietMs;
+  let quietUntil = performance.now() + quietMs;
   let hasNamedMembers = false;
   let status: CaStatus | null = null;
   let failure: ProaError | null = null;
@@ -125,6 +125,7 @@ async function requestAndWait(
     }
     failure = null;
     const { previous, waiting_for: waiting } = status;
+    if (waiting.length === 0) quietUntil = performance.now() + quietMs;
     const isLate = performance.now() > quietUntil;
     if (previous === null && waiting.length === 0) return status;
     // A forced rotation gives up on a node only at its end, which the command does not wait for.
