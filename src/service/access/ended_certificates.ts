@@ -2,11 +2,10 @@
  * Decides whether a certificate has ended with the removal of its user or its host. The removal also revokes the listed
  * certificates; these rules need no list, and no room in it.
  */
-import { proa, ProaError } from "../../lib/errors.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { hostName } from "../../net/tls/host_subject.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { removalOf, removedUserPrefix } from "../../store/mod.ts";
-import { operandWords } from "../../lib/shell_quote.ts";
 import { groupZero } from "../group.ts";
 import type { Records } from "../join/join_records.ts";
 import { type CertificateHolder, holdersOf } from "./certificate_holder.ts";
@@ -98,7 +97,7 @@ function removedHostError(node: number): ProaError {
   const reason = `its certificate was revoked with the removal of node ${node}, whose host it belongs to`;
   return new ProaError("UNAUTHORIZED", `Cannot serve this client: ${reason}`, {
     reason: "certificate_revoked",
-    hint: ["get a certificate of your own on a host of the cluster: ", proa`context export --for root`],
+    hint: "run the command on a host of the cluster, or get a new certificate there: see proa help context export",
   });
 }
 
@@ -106,10 +105,8 @@ function removedUserError(name: string): ProaError {
   const reason = `its certificate was revoked with the removal of the user ${JSON.stringify(name)}`;
   return new ProaError("UNAUTHORIZED", `Cannot serve this client: ${reason}`, {
     reason: "certificate_revoked",
-    hint: [
-      "a new user of that name needs a new certificate: ",
-      proa`context export ${operandWords([], [`--for=${name}`])}`,
-      "; if your own CA has issued this one since the removal, list it with POST /v1/certificates",
-    ],
+    hint:
+      "ask an administrator for a new certificate: see proa help context export; if your own CA has issued this one " +
+      "since the removal, an administrator can list it with POST /v1/certificates",
   });
 }
