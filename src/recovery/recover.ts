@@ -19,6 +19,7 @@ import {
   topLevelFiles,
   type OfflineSegments,
 } from "../storage/mod.ts";
+import { revokeLostHosts } from "./lost_hosts.ts";
 import { endSavedRotation, markCaInherited } from "./restored_ca.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -89,6 +90,7 @@ export async function recoverDirectory(
       markLostRenewals(store);
       endSavedRotation(store);
       if (hadOtherMembers(survivor)) markCaInherited(store);
+      revokeLostHosts(store, { id: nodeId, clusterId: survivor.identity.clusterId }, clusterId, Date.now());
       inheritLineage(store, survivor.identity.clusterId);
       recordRecovery(store, survivor.identity.clusterId);
     } else {

@@ -62,3 +62,23 @@ test(
     await a.fails(`proa get k -e ${b.service}`, 8, "revoked");
   }),
 );
+
+test(
+  "a recovery ends root on the lost host, and the survivor's earlier certificate ends with the survivor",
+  withEmbeddedHosts(async (a, b, c) => {
+    await a.init();
+    await b.join(a, "--learner");
+    await until("both hosts are listed", async () => (await a.admin.certificates()).certificates.length === 2);
+    await Promise.all([a.kill(), b.kill()]);
+    await a.ok(`cp -r ${pki} copy && proa node recover --yes`);
+    await a.embed("--existing");
+    const earlier = "--cert copy/root.crt --key copy/root.key";
+    await a.ok(`proa put k v && proa get k ${earlier}`);
+    await b.fails(`proa get k -e ${a.service}`, 8, "revoked");
+
+    const { token } = await a.admin.createJoinToken({});
+    await c.embed(`--join ${a.service} --token ${token} --advertise ${c.at}`, "is a voter");
+    await c.ok("proa cluster remove 1 --yes");
+    await a.fails(`proa put k w -e ${c.service} ${earlier}`, 8, "revoked");
+  }),
+);
