@@ -4,6 +4,7 @@
  */
 import { pause } from "../../lib/sleep.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
+import { hostIn, hostName } from "../../net/tls/host_subject.ts";
 import { type Call, catchUp, remainingMs } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
 import { guardIn } from "../join/join_records.ts";
@@ -55,6 +56,8 @@ function mayBeUnlistedHost({ context, caller: { credentials } }: Call): boolean 
   const [ca] = ownCasOf(context);
   if (certificate?.commonName !== "root" || signerOf(context, certificate) !== ca) return false;
   const { records, clusterId, servers } = context.node;
+  // The list may have an earlier key of that host, as after a recovery.
+  if (servers.some(({ id }) => hostName({ id, clusterId }) === hostIn(certificate.organizations))) return true;
   const hosts = issuedIn(records).filter((one) => one.host?.clusterId === clusterId && one.ca === ca.keyId);
   return servers.some(({ id }) => !hosts.some(({ host }) => host?.node === id));
 }
