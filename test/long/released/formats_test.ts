@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { withBackup } from "../../../src/recovery/backup_reader.ts";
 import { readSurvivors, storeOf } from "../../../src/recovery/survivor.ts";
 import { bunRuntime } from "../../../src/runtime/bun.ts";
+import { newestSerialOf } from "../../../src/service/access/certificate_json.ts";
+import { isRenewable, knownIn, recordOf } from "../../../src/service/access/certificate_records.ts";
 import { recipientsIn, scheduleIn } from "../../../src/service/backup/schedule.ts";
 import { authorityIn, rotationIn } from "../../../src/service/join/join_records.ts";
 import { Store } from "../../../src/store/mod.ts";
@@ -51,6 +53,7 @@ test("an encrypted backup of feature level 5 has its records", async () => {
 test.each([
   { file: "level_5/store.snapshot.age", identity: "level_5/identity.txt" },
   { file: "level_6/store.snapshot" },
+  { file: "level_10/certificates.snapshot" },
   { file: "backup_with_spaces.snapshot" },
   { file: "space_level_7.snapshot" },
 ])("$file is restored at the newest level", (backup) =>
@@ -141,6 +144,22 @@ test("a backup of feature level 10 has the revisions of an epoch, and reserves n
     expect(await cluster.json("get k --space team")).toMatchObject({ value: "new", mod_revision: 1799503503967001 });
     await cluster.exits(0, "space create gone");
   }));
+
+// 0.7.0 has listed the first two certificates, and a client has claimed the second. The third was renewed once.
+test("a backup of feature level 10 has the keys, the renewals and the machines of its certificates", async () => {
+  const source = { path: samplePath("level_10/certificates.snapshot"), name: "the sample", identities: [] };
+  const { records } = await withBackup(source, { proa: ({ main }) => storeOf(main), etcd: () => new Store() });
+  const summaries = knownIn(records).map((one) => [newestSerialOf(one), isRenewable(one), one.machines?.[0]?.name]);
+  expect(summaries).toEqual([
+    ["43A459331BD372F5E77C0B525205E0A2", false, undefined],
+    ["7FA451DAE6A457B0FF0C70CC5E421624", true, "vm-845311b6"],
+    ["559FCBD2EBA15DBF0E2C01A2FB5F3FA86B426642", true, "vm-2fbae3de"],
+    ["568FDF7BD1674F90F6AB01A2FB5F4377", false, undefined],
+    ["449C79E4930388A9239501A2FB5F461A", false, undefined],
+  ]);
+  const renewed = { commonName: "old", keyId: "60b2b084a884b17930e17470b62f73d8", serialNumber: "01" };
+  expect(recordOf(records, renewed)?.lifetimeMs).toBe(20_000);
+});
 
 // The node has lost a put at revision 3, and has not started since `node repair --accept-loss`.
 test("the note of an accepted loss lets its node begin an epoch", () =>
