@@ -77,6 +77,7 @@ const faultModes = {
   "client-pauses": "whole", // a client freezes for up to three seconds
   restores: "whole", // at the end, a cluster that is restored from a backup takes over the addresses
   rotations: "whole", // afterwards, a cluster with its own CA revokes certificates and that CA, and old credentials try to get in
+  renewals: "whole", // afterwards, clients renew certificates beside revocations, removals, rotations, a restore and a forger
   spares: "whole", // afterwards, a cluster with spares loses hosts for long enough that they are replaced
   "old-copies": "whole", // afterwards, a node in the only quorum of a write returns with an old copy of its disk
   removals: "whole", // afterwards, a space is removed and created again while its voters are cut off or crash

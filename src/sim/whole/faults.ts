@@ -128,6 +128,7 @@ export function wholeFaults(
     restores: () => undefined,
     // Each has a cluster of its own.
     rotations: () => undefined,
+    renewals: () => undefined,
     spares: () => undefined,
     strandings: () => undefined,
     "old-copies": () => undefined,

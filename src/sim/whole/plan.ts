@@ -28,6 +28,7 @@ const frequencies: Partial<Record<FaultName, Frequency>> = {
   "segment-rot": { share: 0.2 },
   churn: { share: 0.4 },
   rotations: { period: rotationSeeds },
+  renewals: { period: 8 },
   spares: { period: 7 },
   levels: { period: 7 },
   strandings: { period: 5 },

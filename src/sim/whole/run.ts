@@ -22,6 +22,7 @@ import { loadBackupDownload } from "../../client/admin.ts";
 import { observeLibrary } from "./library_methods.ts";
 import { everyWritePlanOf, makeEveryWrite } from "./every_write/every_write.ts";
 import { ManagedCluster } from "./certificates/managed_cluster.ts";
+import { RenewalCluster, runRenewals } from "./certificates/renewals/renewals.ts";
 import { rotationPlanOf, Rotations } from "./certificates/rotations.ts";
 import { HostLosses, sparePlanOf } from "./spares/host_losses.ts";
 import { SpareCluster } from "./spares/spare_cluster.ts";
@@ -67,6 +68,10 @@ export async function runWholeSeed(
   if (cluster.failure === null && plan.faults.has("rotations")) {
     const managed = new ManagedCluster(rotationPlanOf(plan), write);
     await runAfter(cluster, managed, "with its own CA", () => new Rotations(managed).run());
+  }
+  if (cluster.failure === null && plan.faults.has("renewals")) {
+    const renewing = new RenewalCluster(plan, write);
+    await runAfter(cluster, renewing, "with renewing clients", () => runRenewals(renewing));
   }
   if (cluster.failure === null && plan.faults.has("spares")) {
     const withSpares = new SpareCluster(sparePlanOf(plan), write);

@@ -137,6 +137,25 @@ export class Administrator {
     cluster.join(host);
   }
 
+  /** Joins `host`, and waits until it votes and has a certificate of root. */
+  async addHost(host: Host): Promise<void> {
+    const { cluster } = this;
+    const { token } = await this.createJoinToken();
+    await this.insist(`join n${host.id}`, () => this.join(host, token));
+    const hasJoined = (): boolean => cluster.membership.voters.includes(host.id) && cluster.pkiOf(host).has("root.crt");
+    await cluster.eventually(hasJoined, "U19", () => `n${host.id} has not finished joining`);
+  }
+
+  /** Removes a member from a host that stays. The removed node keeps running. */
+  async removeHost(leaving: Host): Promise<void> {
+    const { cluster } = this;
+    await this.insist(`remove n${leaving.id}`, async () => {
+      const others = cluster.members.filter((host) => host !== leaving);
+      const { admin } = this.contextOn(pick(this.random, others));
+      if (!cluster.membership.retired.includes(leaving.id)) await admin.removeMember(leaving.id);
+    });
+  }
+
   /** The CA, with the key that a backup holds. */
   readCaFromBackup(): Promise<KeyPair> {
     return this.insist("save a backup", async ({ session, host, admin }) => {
@@ -148,12 +167,13 @@ export class Administrator {
     });
   }
 
-  /** Starts the rotation that replaces `ca`, or changes its end. */
-  async rotate(ca: string, overlapMs: number, force: boolean): Promise<void> {
+  /** Starts the rotation that replaces `ca`, or changes its end. Without `overlapMs`, it waits for the clients. */
+  async rotate(ca: string, overlapMs: number | undefined, force: boolean): Promise<void> {
     const { cluster, revocations } = this;
-    revocations.requested = { endsAt: cluster.wallTime() + overlapMs, isForced: force };
+    revocations.requested = { endsAt: cluster.wallTime() + (overlapMs ?? 0), isForced: force };
     const request = { replace: cluster.cryptography.fingerprintOf(ca), overlap_ms: overlapMs, force };
-    const description = `rotate the CA with an overlap of ${overlapMs} ms${force ? " and --force" : ""}`;
+    const overlap = overlapMs === undefined ? "no deadline" : `an overlap of ${overlapMs} ms`;
+    const description = `rotate the CA with ${overlap}${force ? " and --force" : ""}`;
     await this.insist(description, ({ admin }) => admin.rotateCa(request));
   }
 

@@ -11,7 +11,7 @@ import type { Host } from "../../world/host.ts";
 import type { ManagedCluster } from "./managed_cluster.ts";
 
 export interface Revocation {
-  readonly invariant: "U16" | "U17" | "U21";
+  readonly invariant: "U16" | "U17" | "U21" | "K3";
   /** Completes "although …". */
   readonly reason: string;
   /** The number of the first value that the node must withhold. */

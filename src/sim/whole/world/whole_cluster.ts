@@ -37,6 +37,7 @@ const harmlessFaults: readonly FaultName[] = [
   "spaces",
   "backup-target",
   "rotations",
+  "renewals",
   "spares",
   "strandings",
   "old-copies",
