@@ -10,12 +10,12 @@ const page = readFileSync(join(root, "docs", "internals", "correctness.md"), "ut
 const simulatorPage = readFileSync(join(root, "docs", "internals", "simulator.md"), "utf8");
 
 /** How many rules there are of each kind. */
-const kinds = { P: 19, E: 9, L: 15, R: 9, M: 13, G: 8, T: 3, S: 11, V: 8, C: 5, X: 5 };
+const kinds = { P: 19, E: 9, L: 15, R: 9, M: 13, G: 8, T: 3, S: 11, V: 8, C: 5, K: 7, X: 5 };
 
 /** The rows of the table of rules: the name of a rule, and what it says. */
 const rows = page
   .split("\n")
-  .filter((line) => /^\| [PELRMGTSVCX]\d+ +\|/.test(line))
+  .filter((line) => /^\| [PELRMGTSVCKX]\d+ +\|/.test(line))
   .map((line) => line.split("|").map((cell) => cell.trim()))
   .map(([, rule = "", statement = ""]) => ({ rule, statement }));
 

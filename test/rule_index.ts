@@ -380,6 +380,63 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     tests: [["test/long/sim/core_seeds_test.ts", "new seeds"]],
     mutants: ["memory sorts a failed condition as done"],
   },
+  K1: {
+    tests: [
+      "test/long/sim/whole_seeds_test.ts",
+      ["test/service/certificate_renewal_test.ts", "a rotation renews only recorded, renewable certificates"],
+    ],
+    mutants: [
+      "renewing clients: a copied serial number is renewed",
+      "renewing clients: a key is renewed under any name",
+      "renewing clients: an expired key is renewed",
+      "renewing clients: every issued certificate is renewable",
+      "renewing clients: a follower renews from the records that it has",
+    ],
+  },
+  K2: {
+    tests: [
+      "test/long/sim/whole_seeds_test.ts",
+      ["test/service/certificate_renewal_test.ts", "does not change whose certificate is renewed"],
+    ],
+    mutants: ["renewing clients: a successor lasts as long as the presented certificate"],
+  },
+  K3: {
+    tests: ["test/long/sim/whole_seeds_test.ts", "test/long/sim/unattended_clients_test.ts"],
+    mutants: [
+      "renewing clients: a revocation spares the other certificates of the key",
+      "renewing clients: an open connection outlasts its certificate",
+      "renewing clients: a new user gets the certificates of a removed one",
+    ],
+  },
+  K4: {
+    tests: ["test/long/sim/whole_seeds_test.ts", ["test/server/rotation_guard_test.ts", "lose every route of root"]],
+    mutants: ["renewing clients: a rotation has no guard"],
+  },
+  K5: {
+    tests: [
+      "test/long/sim/whole_seeds_test.ts",
+      ["test/service/rotation_holders_test.ts", "a few seconds after the last machine"],
+    ],
+    mutants: [
+      "renewing clients: a renewal counts before its machine has saved it",
+      "renewing clients: a rotation waits only for the machines that have asked",
+      "renewing clients: a machine of the new CA holds a rotation up",
+    ],
+  },
+  K6: {
+    tests: ["test/long/sim/whole_seeds_test.ts", "test/long/sim/unattended_clients_test.ts"],
+    mutants: [
+      "renewing clients: a certificate is renewed only for a rotation",
+      "renewing clients: a context keeps its first endpoints",
+    ],
+  },
+  K7: {
+    tests: [
+      "test/long/sim/whole_seeds_test.ts",
+      ["test/service/certificate_renewal_test.ts", "share one renewal, and write nothing more"],
+    ],
+    mutants: ["renewing clients: a record keeps every certificate of a machine"],
+  },
   X1: {
     tests: [
       ["test/tidy/tidy_test.ts", "the repository is tidy"],

@@ -29,6 +29,7 @@ import { queueMutants } from "./queues.ts";
 import { readMutants } from "./reads.ts";
 import { regressionMutants } from "./regressions.ts";
 import { removalMutants } from "./removals.ts";
+import { renewingClientMutants } from "./renewing_clients.ts";
 import { repairMutants } from "./repair.ts";
 import { replicationMutants } from "./replication.ts";
 import { restartMutants } from "./restarts.ts";
@@ -78,6 +79,7 @@ export const mutants: readonly Mutant[] = [
   ...epochMutants,
   ...groupsMutants,
   ...removalMutants,
+  ...renewingClientMutants,
   ...spareMutants,
   ...historyMutants,
   ...annotationMutants,

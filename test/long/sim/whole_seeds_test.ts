@@ -1,6 +1,7 @@
 /** Runs of whole nodes. */
 import { expect, test } from "bun:test";
 import { ciSeeds } from "../../../scripts/seeds/seed_process.ts";
+import { markNames } from "../../../src/lib/simulation.ts";
 import { wholeFaultNames } from "../../../src/sim/mod.ts";
 import { libraryWriteNames } from "../../../src/sim/whole/library_writes.ts";
 import { everyWriteSeeds } from "../../../src/sim/whole/plan.ts";
@@ -37,6 +38,19 @@ test("an upgrade reaches the floor level without a member, and ends a node besid
   }
   expect(missing).toEqual([]);
 });
+
+test(
+  "K1, K2, K3, K4, K5, K6 and K7: renewals meet revocations, forgers, rotations, restores and failing clients",
+  async () => {
+    let missing = markNames.filter((name) => name.startsWith("renewal: ")).map((name) => `mark ${name}`);
+    for (let seed = 1; seed <= 20 && missing.length > 0; seed++) {
+      const { unreached } = await child.run({ seed, isWhole: true, faults: ["renewals"], nodes: 1, clients: 1 });
+      missing = missing.filter((name) => unreached.includes(name));
+    }
+    expect(missing).toEqual([]);
+  },
+  Infinity,
+);
 
 test("an old copy of a disk gets a floor from the report of a peer", async () => {
   let isReached = false;
