@@ -13,6 +13,7 @@ import { electionsMutants } from "./elections.ts";
 import { endedAccessMutants } from "./ended_access.ts";
 import { epochMutants } from "./epochs.ts";
 import { expiryMutants } from "./expiry.ts";
+import { exportMutants } from "./exports.ts";
 import { episodeMutants } from "./episodes.ts";
 import { forgettingMutants } from "./forgetting.ts";
 import { groupsMutants } from "./groups.ts";
@@ -75,6 +76,7 @@ export const mutants: readonly Mutant[] = [
   ...renewalRecordMutants,
   ...rotationGuardMutants,
   ...expiryMutants,
+  ...exportMutants,
   ...endedAccessMutants,
   ...epochMutants,
   ...groupsMutants,
