@@ -1,7 +1,7 @@
 /** The doctor's advice from the production checklist. */
 import { expect, test } from "bun:test";
 import { backupFindings } from "../../src/doctor/checks/backups.ts";
-import { rotationFindings } from "../../src/doctor/checks/certificates.ts";
+import { certificateFindings, rotationFindings } from "../../src/doctor/checks/certificates.ts";
 import { checklistFindings } from "../../src/doctor/checks/checklist.ts";
 import { examinationOf } from "./reports.ts";
 import { hintText } from "../../src/lib/errors.ts";
@@ -73,6 +73,18 @@ test("the doctor names the CA in a rotation that could pass for a repetition, an
   expect(commandFor({}, [{ kind: "ca", from: "9000-01-01T00:00:00Z" }])).toBe(
     "proa cert rotate --replace 0123456789abcdef",
   );
+});
+
+test("a holder is reported as expiring only if it expires before the deadline of the rotation", () => {
+  const previous = { ends_at: "2030-01-02T00:00:00Z", has_deadline: true };
+  const expiringCertificates = ["2030-01-01T00:00:00Z", previous.ends_at].map((expires_at, at) => ({
+    serial: `0${at}`,
+    name: "shop",
+    expires_at,
+  }));
+  const more = { ca: { ...ca, previous, held_by: expiringCertificates }, expiringCertificates };
+  const findings = certificateFindings(examinationOf({ reports: [], silent: [] }, more));
+  expect(findings.map(({ message }) => message)).toEqual([expect.stringContaining("certificate 00 of shop")]);
 });
 
 test("the doctor advises on each client that holds up a rotation, and counts those beyond ten", () => {

@@ -72,11 +72,12 @@ export function certificateFindings(examination: Examination): readonly Finding[
   ];
 }
 
-/** Leaves out the certificate that has its own finding. These findings leave the exit code at 0. */
+/** Leaves out the certificates that have their own finding. These findings leave the exit code at 0. */
 function clientFindings(
-  { expiringCertificates = [], isManaged }: Examination,
+  { expiringCertificates = [], isManaged, ca }: Examination,
   reported: Examination["ownCertificate"],
 ): readonly Finding[] {
+  const held = new Set(ca?.previous?.has_deadline === true ? ca.held_by?.map(({ serial }) => serial) : []);
   const all = expiringCertificates.map(({ serial, name, expires_at, missed_by: missedBy }) => ({
     serial,
     missedBy,
@@ -85,6 +86,7 @@ function clientFindings(
   }));
   const own = all.filter(({ name, until }) => name === reported?.name && until === reported.until);
   return all
+    .filter(({ serial, until }) => !held.has(serial) || until !== Date.parse(ca?.previous?.ends_at ?? ""))
     .filter((one) => own.length !== 1 || one !== own[0])
     .map(({ serial, name, until, missedBy }) => {
       if (missedBy !== undefined && until >= Date.now()) {
