@@ -73,6 +73,8 @@ export const clusterCases: Table = {
   "POST /v1/ca/rotation": asRoot(() => padded({ replace: "0".repeat(64) }), { fails: "400" }),
   "GET /v1/certificates": asRoot(),
   "POST /v1/certificates": asRoot(() => padded({ certificate: "" }, 16 * KiB), { fails: "400" }),
+  "POST /v1/certificates/issued": asRoot(() => padded({ user: "u", public_key: "" }, 16 * KiB), { fails: "400" }),
+  "POST /v1/context": [{ request: () => padded({ machine: "m".repeat(1024) }, 4 * KiB) }],
   "POST /v1/certificates/revocations": asRoot(() => padded({ serial: "01" }, 16 * KiB), { fails: "400" }),
   "GET /v1/faults": asRoot(withSecret),
   "POST /v1/faults": asRoot(withSecret),

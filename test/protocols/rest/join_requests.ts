@@ -66,7 +66,7 @@ export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promi
   await ask("GET /v1/certificates", 200);
   const wanted = { user: "ada", public_key: joinBody.public_key };
   await ask("POST /v1/certificates/issued", 400, { ...wanted, public_key: "none" });
-  await ask("POST /v1/certificates/issued", 200, wanted);
+  await ask("POST /v1/certificates/issued", 200, { ...wanted, lifetime_ms: 60_000, renewable: false });
   await ask("POST /v1/context", 400, { machine: "" });
   await ask("POST /v1/context", 200, { machine: "web-1" });
   for (const call of ["POST /v1/certificates/issued", "POST /v1/context"]) await ask(call, 413, " ".repeat(20_000));

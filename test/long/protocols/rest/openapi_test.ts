@@ -63,7 +63,11 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   const exchanges = /\.(?:stalled_disks|spares|moving_spaces|unmoved_spaces)$|POST \/v1\/members 200: \$\.removed$/;
   // Every space here has a quorum whenever the cluster has. test/service/space_removal_test.ts covers the other cases.
   const removal = /DELETE \/v1\/spaces\/\{space\} never answered (?:409|504)/;
-  const exempt = [removal, elsewhere, errorFacts, erasure, level, incidents, exchanges];
+  // No client here has a certificate, and these nodes have no users and are at the newest level. See test/service/certificate_renewal_test.ts.
+  const renewals = /\.(?:contested|missed_by|machines)$|POST \/v1\/certificates\/issued never answered (?:404|409)/;
+  // No CA ends here, and no removal takes a permission or a certificate. The tests of rotations and removals cover that.
+  const ends = /\$\.(?:ended\.\w+|revoked_own_certificate)$|DELETE \/v1\/spaces\/\{space\} 200: \$\.roles/;
+  const exempt = [renewals, ends, removal, elsewhere, errorFacts, erasure, level, incidents, exchanges];
   expect(api.unseen().filter((missing) => !exempt.some((each) => each.test(missing)))).toEqual([]);
 });
 
