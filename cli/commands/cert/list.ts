@@ -5,11 +5,12 @@ import type { Context } from "../../context.ts";
 import { table } from "../../output/table.ts";
 import { type CertificateRow, certificateRows } from "../../../src/api/certificate_list.ts";
 import { asProaError, type Hint, proa } from "../../../src/lib/errors.ts";
+import { rotationCommand } from "../../../src/lib/rotation_advice.ts";
 
 const columns = ["SERIAL", "USER", "NODE", "EXPIRES", "STATE", "RENEWAL", "MACHINES"];
 
 /** One note for each state, however many certificates have it. */
-const notes: Partial<Record<CertificateRow["state"], Hint>> = {
+const notesFor = (oldestCa: string | undefined): Partial<Record<CertificateRow["state"], Hint>> => ({
   "holds old CA": [
     "the rotation waits until each certificate that holds the old CA is renewed or revoked, or expires; for the remedies, run: ",
     proa`doctor`,
@@ -20,9 +21,9 @@ const notes: Partial<Record<CertificateRow["state"], Hint>> = {
   ],
   contested: [
     "a contested certificate was presented with two keys, so the CA's key has leaked; revoke and replace the certificate, and run: ",
-    proa`cert rotate`,
+    rotationCommand({ replace: oldestCa }),
   ],
-};
+});
 
 export async function listCertificates(_request: unknown, context: Context): Promise<void> {
   const admin = adminOf(context);
@@ -36,6 +37,7 @@ export async function listCertificates(_request: unknown, context: Context): Pro
   context.output.result({ ...list, ...(holders.length > 0 && { held_by: holders }) }, () =>
     table(columns, rows.map(cellsOf)),
   );
+  const notes = notesFor((ca?.previous ?? ca)?.fingerprint);
   for (const state of new Set(rows.map((row) => row.state)))
     if (notes[state] !== undefined) noteCommand(notes[state], context);
 }
