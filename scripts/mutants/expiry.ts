@@ -15,7 +15,7 @@ export const expiryMutants: readonly Mutant[] = [
     "a stream is served until its connection is cut",
     { file: expired, find: "if (!hasExpired) return null;", replace: "if (now <= expiresAt + graceMs) return null;" },
     expiryTests,
-    "streams end with their certificate beside a password",
+    "beside a password",
   ),
   mutant(
     "an idle connection outlasts a jump of the wall clock",
@@ -37,7 +37,7 @@ export const expiryMutants: readonly Mutant[] = [
     "the connections of a node end with its old certificate",
     { file: expired, find: "this.exempt.add(certificate);", replace: "void certificate;" },
     expiryTests,
-    "its old certificate with users",
+    "with users",
   ),
   mutant(
     "a client keeps the connection of its old certificate",
