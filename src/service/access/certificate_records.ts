@@ -8,7 +8,7 @@ import { crc32 } from "../../lib/checksum.ts";
 import { fieldsIn } from "../../lib/json.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { firstSerialOf, type Serial, serialForms } from "../../net/tls/serial_number.ts";
-import { issuedRecordPrefix, revokedRecordPrefix } from "../../store/mod.ts";
+import { issuedRecordPrefix, revokedRecordPrefix } from "../../store/groups/mod.ts";
 import { type CommandCursor, type RecordChange, writeRecordChanges, writeRules } from "../../wire/mod.ts";
 import type { Cryptography } from "../join/cryptography.ts";
 import { authorityIn, type Records } from "../join/join_records.ts";

@@ -4,7 +4,7 @@ import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
 import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { firstSerialOf, parseSerial, renewedSerial } from "../../net/tls/serial_number.ts";
-import { removalOf } from "../../store/mod.ts";
+import { removalOf } from "../../store/groups/mod.ts";
 import { readResult, type RecordChange } from "../../wire/mod.ts";
 import { type Call, submit } from "../call.ts";
 import { newestRecords } from "../cluster/records.ts";

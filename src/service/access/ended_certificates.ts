@@ -4,8 +4,7 @@
  */
 import { ProaError } from "../../lib/errors.ts";
 import { hostName } from "../../net/tls/host_subject.ts";
-import type { NodeService } from "../../store/groups/mod.ts";
-import { removalOf, removedUserPrefix } from "../../store/mod.ts";
+import { type NodeService, removalOf, removedUserPrefix } from "../../store/groups/mod.ts";
 import { groupZero } from "../group.ts";
 import type { Records } from "../join/join_records.ts";
 import { type CertificateHolder, holdersOf } from "./certificate_holder.ts";

@@ -2,7 +2,7 @@
 import { invalidRequest, proa } from "../../lib/errors.ts";
 import { operandWords } from "../../lib/shell_quote.ts";
 import { latestIssueOf } from "../../net/tls/issue_time.ts";
-import { removalOf, removedUserPrefix } from "../../store/mod.ts";
+import { removalOf, removedUserPrefix } from "../../store/groups/mod.ts";
 import type { RecordChange } from "../../wire/mod.ts";
 import type { CertificateIdentity } from "../join/cryptography.ts";
 import type { Records } from "../join/join_records.ts";

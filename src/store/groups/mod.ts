@@ -50,7 +50,11 @@ export {
   firstUnwritable,
   hasHiddenKey,
   isAttached,
+  issuedRecordPrefix,
   mayRenew,
   mayScan,
+  removalOf,
+  removedUserPrefix,
+  revokedRecordPrefix,
 } from "../mod.ts";
 export { targetOf } from "../../driver/mod.ts";
