@@ -156,7 +156,7 @@ test("the permissions of a connection follow its space and the policy", async ()
 
 test("a user may change its own password, but nothing else in the same request", async () => {
   const { access, connect } = start();
-  const caller = await connect({ commonName: name });
+  const caller = await connect(basic(name));
   const own: RulesChange = { kind: "setPassword", name, secret };
   expect(access.authorize(caller, "write", encoded(rules(own)))).toBeNull();
   for (const other of [

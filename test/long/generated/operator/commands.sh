@@ -108,9 +108,12 @@ collect_start() {
   return $status
 }
 
+# The certificate of a host would end with the removal of that host.
 fetch_certificates() {
   scheme=https
-  cp "${data[$host]}"/pki/{ca.crt,root.crt,root.key} /srv/admin
+  cp "${data[$host]}"/pki/ca.crt /srv/admin
+  command proa cert client root --dir /srv/admin --ca /srv/admin/ca.crt --ca-key "${data[$host]}"/pki/ca.key --quiet ||
+    fail "cannot issue the certificate of the administrator"
   sed -sn 3p "${data[$host]}"/pki/*.key >>/run/case/secrets
 }
 
