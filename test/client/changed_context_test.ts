@@ -107,13 +107,16 @@ test("an idle client follows its context across the replacement of all hosts", (
     const first = cluster.nodes;
     let endpoints = first.map(({ endpoint }) => endpoint);
     const keeper = keeperOf(() => ({ endpoints }));
-    using client = (await virtualTls(scene)).connect(() => null, {}, keeper);
+    const tls = await virtualTls(scene);
+    using client = tls.connect(() => null, {}, keeper);
+    using unused = tls.connect(() => null, {}, keeper);
     await client.put("k", "v");
     for (const [at, old] of first.entries()) {
       endpoints = [...endpoints.slice(1), cluster.endpoint(4 + at)];
       await replaceHost(scene, old, 4 + at);
     }
     expect((await client.admin.members()).voters).toEqual([4, 5, 6]);
+    expect((await unused.get("k"))?.text).toBe("v");
     expect((await client.get("k"))?.text).toBe("v");
   }));
 
