@@ -4,7 +4,6 @@
  */
 import * as fs from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
-import { mayReadUserIds } from "./deno_permissions.ts";
 import { ProaError } from "./errors.ts";
 import { accessOf, type FileAccess, type FileOwner, OwnerError, setAccess } from "./file_access.ts";
 import { Rollback } from "./rollback.ts";
@@ -307,7 +306,7 @@ const toleratedSyncCodes = ["EINVAL", "ENOTSUP", "EBADF", "ENOENT"];
 /** A user may be allowed to write a directory but not to open it. The file is in place by then, so that is no error. */
 function syncsDirectory({ path }: Target, { isVolatile, isInternal }: FileOptions): boolean {
   if (isVolatile === true || !canSyncDirectories) return false;
-  return isInternal === true || !mayReadUserIds() || succeeds(() => fs.accessSync(dirname(path), fs.constants.R_OK));
+  return isInternal === true || succeeds(() => fs.closeSync(fs.openSync(dirname(path), "r"))); // on Deno, `access` needs --allow-sys
 }
 
 /** A rename is durable only after its directory is synced. */
@@ -324,10 +323,12 @@ function syncPath(path: string, flags: "r" | "r+"): void {
   }
 }
 
-/** The owner for files that root creates in the directory of another user, who could not read them otherwise. */
-export function ownerForFilesIn(directory: string): FileOwner | undefined {
-  // A process that may not ask tries to give the files away, which fails harmlessly unless it runs as root.
-  const status = !mayReadUserIds() || process.getuid?.() === 0 ? orNull(() => fs.statSync(directory)) : null;
+/**
+ * The owner for files that root creates in the directory of another user, who could not read them otherwise. A process that
+ * may not read its user id tries to give the files away, which fails harmlessly unless it runs as root.
+ */
+export function ownerForFilesIn(directory: string, { mayReadUserId = true } = {}): FileOwner | undefined {
+  const status = !mayReadUserId || process.getuid?.() === 0 ? orNull(() => fs.statSync(directory)) : null;
   return status === null || status.uid === 0 ? undefined : { uid: status.uid, gid: status.gid };
 }
 

@@ -9,6 +9,7 @@ import { ProaError } from "../lib/errors.ts";
 import { sleepSync } from "../lib/sleep.ts";
 import { orNull, wrapWriteErrors } from "../lib/system_errors.ts";
 import { openNodeSqlite } from "./node_sqlite.ts";
+import { mayReadUserIds } from "./permissions.ts";
 import { type SqliteDatabase, SqliteError } from "./runtime.ts";
 
 export interface FilesLock {
@@ -52,7 +53,7 @@ function tryLock(path: string): FilesLock | null {
   if (file === null) return null;
   // The previous holder may have deleted the file that was opened.
   const isInPlace = (): boolean => orNull(() => statSync(path).ino === fstatSync(file).ino, ...deleted) === true;
-  const owner = ownerForFilesIn(dirname(path));
+  const owner = ownerForFilesIn(dirname(path), { mayReadUserId: mayReadUserIds() });
   if (owner !== undefined) orNull(() => fstatSync(file).nlink === 1 && fchownSync(file, owner.uid, owner.gid));
   let database: SqliteDatabase | undefined;
   let code: string | null = null;

@@ -143,7 +143,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/runtime\/(platform|fetch_failure)\.ts$/,
     because: "the default platform and its errors",
   },
-  { from: /^src\/client\/context\/store\.ts$/, to: /^src\/runtime\/file_lock\.ts$/, because: "clients take turns" },
+  {
+    from: /^src\/client\/context\/(files|store)\.ts$/,
+    to: /^src\/runtime\/(file_lock|permissions)\.ts$/,
+    because: "they are the adapter to the files of a context",
+  },
   { from: /^src\/(storage|demo)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },
   { from: /^src\/driver\//, to: /^src\/wire\/membership_codec\.ts$/, because: "configurations are log entries" },
   {

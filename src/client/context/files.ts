@@ -2,13 +2,13 @@
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import process from "node:process";
-import { isPermitted, mayReadUserIds } from "../../lib/deno_permissions.ts";
 import { unlessFailed } from "../../lib/errors.ts";
 import { canonicalPath } from "../../lib/same_file.ts";
 import { hasCode, orNull, succeeds } from "../../lib/system_errors.ts";
 import { ClientFiles } from "../../net/tls/client_files.ts";
 import type { ClientMaterial, TlsPaths } from "../../net/tls/credentials.ts";
 import { completePaths, fingerprintFiles, readMaterial } from "../../net/tls/files.ts";
+import { isPermitted, mayReadUserIds } from "../../runtime/permissions.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
 import {
   contextDirectory,

@@ -127,7 +127,7 @@ export class ContextKeeper implements AnnouncementListener {
   /** Null unless the cluster does not renew the certificate, or an announcement could not be handled. */
   async expiryWarning(): Promise<ExpiryWarning | null> {
     const { known, pending } = this;
-    if (known?.cert == null || this.running !== null) return null;
+    if (known === null || known.cert === null || this.running !== null) return null;
     const failed = pending?.hasLeader === false ? "the cluster has no leader" : this.lastAttempt(known)?.reason;
     const { expiry: final } = known.state;
     if (final === undefined && (pending === null || failed === undefined)) return null;
@@ -262,7 +262,7 @@ export class ContextKeeper implements AnnouncementListener {
       const state = isRenewed ? { ...change.state, attempt } : change.state;
       const isSaved = await this.replace(current, { ...change, state });
       if (isSaved) trace?.(isRenewed ? "renewed the certificate of the context" : "the context is up to date");
-      if (!isSaved || !isRenewed || !isFirst || this.known?.cert == null) return isSaved;
+      if (!isSaved || !isRenewed || !isFirst || this.known === null) return isSaved;
       current = this.known;
     }
     return true;

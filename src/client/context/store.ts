@@ -10,10 +10,12 @@ import {
 } from "../../lib/atomic_file.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { canonicalPath, isSameFile } from "../../lib/same_file.ts";
-import { sleep } from "../../lib/sleep.ts";
+import { pause } from "../../lib/sleep.ts";
 import { orNull, wrapWriteErrors } from "../../lib/system_errors.ts";
 import type { TlsPaths } from "../../net/tls/credentials.ts";
 import { lockedError, lockFilesIn, lockPauseMs, tryLockFilesIn } from "../../runtime/file_lock.ts";
+import { mayReadUserIds } from "../../runtime/permissions.ts";
+import { systemPlatform } from "../../runtime/platform.ts";
 import {
   contextDirectory,
   contextNamed,
@@ -74,12 +76,13 @@ export async function refreshContext(
 ): Promise<boolean> {
   const path = pathOf(env);
   const directory = dirname(canonicalPath(path));
-  const deadline = performance.now() + refreshWaitMsMax;
+  const { clock } = systemPlatform;
+  const deadline = clock.now() + refreshWaitMsMax;
   let lock = tryLockFilesIn(directory);
   for (; lock === null; lock = tryLockFilesIn(directory)) {
     if (decide() === null) return false; // the holder has come first
-    if (performance.now() > deadline) throw lockedError(directory);
-    await sleep(lockPauseMs);
+    if (clock.now() > deadline) throw lockedError(directory);
+    await pause(clock, lockPauseMs);
   }
   try {
     const change = decide();
@@ -168,7 +171,7 @@ function freeDirectory(all: Contexts, env: Variables, name: string): string {
 
 /** Replaces the files in order. `path` is the contexts file. */
 function write(path: string, files: readonly FileText[]): void {
-  const options = { isSecret: true, owner: ownerForFilesIn(dirname(path)) };
+  const options = { isSecret: true, owner: ownerForFilesIn(dirname(path), { mayReadUserId: mayReadUserIds() }) };
   const contents: FileContent[] = [];
   for (const [file, content] of files) {
     if (content === undefined) continue;

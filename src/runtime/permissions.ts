@@ -5,14 +5,13 @@ type Permission =
   | { readonly name: "sys"; readonly kind: "uid" | "gid" }
   | { readonly name: "read" | "write"; readonly path: string };
 
-interface Sandbox {
-  readonly permissions: { querySync(permission: Permission): { readonly state: string } };
-}
+declare const Deno:
+  | { readonly permissions: { querySync(permission: Permission): { readonly state: string } } }
+  | undefined;
 
 /** Always true on Bun and Node.js. Never prompts. */
 export function isPermitted(permission: Permission): boolean {
-  const { Deno: sandbox } = globalThis as { readonly Deno?: Sandbox };
-  return sandbox === undefined || sandbox.permissions.querySync(permission).state === "granted";
+  return typeof Deno === "undefined" || Deno.permissions.querySync(permission).state === "granted";
 }
 
 /** Whether `process.getuid` and `accessSync` may be called, which both read the ids of the user. */
