@@ -66,7 +66,9 @@ test(
 
     const { stdout, stderr } = await imported.run("for i in $(seq 20); do proa get k --verbose & done; wait");
     expect(stdout).toBe("v".repeat(20));
-    expect(stderr.match(/renewed the certificate/g)).toHaveLength(1);
+    expect(stderr.match(/(renewed the certificate|cannot refresh).*/g)).toEqual([
+      "renewed the certificate of the context",
+    ]);
     await added.fails("proa get missing", 5, "missing");
     await oldCaEnds(a);
 

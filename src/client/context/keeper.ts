@@ -10,7 +10,7 @@ import { probe, type Sender } from "../http/exchange.ts";
 import type { Security } from "../security.ts";
 import { type Announcement, type AnnouncementListener, noDigest } from "./announcement.ts";
 import { addressIn } from "./members.ts";
-import { expiryOf, fetchChange, type KnownContext } from "./refresh.ts";
+import { expiryOf, fetchChange, graceMs, type KnownContext } from "./refresh.ts";
 import { isRelated } from "./source.ts";
 import { type Attempt, checksumOf, type ContextState } from "./state.ts";
 import type { ContextChange, ContextStorage, StoredContext } from "./storage.ts";
@@ -248,7 +248,7 @@ export class ContextKeeper implements AnnouncementListener {
       failures: 0,
       ...this.lastAttempt(context),
       from: now,
-      until: now + 2 * limitMs,
+      until: now + 2 * limitMs + graceMs,
       pid: storage.processes?.ownId,
     };
     // The claim keeps other processes from asking too, and shows that this one could save the response.

@@ -34,6 +34,11 @@ type Update = ResponseBody<"POST /v1/context">;
 
 /** How long a silent endpoint delays a survey on a fast network. Milliseconds. */
 const surveyMs = 400;
+/**
+ * A node without a quorum responds by the deadline. Beyond that, the client waits only for a busy machine, or for a node that
+ * has stopped since its announcement. Milliseconds.
+ */
+export const graceMs = 3000;
 /** More endpoints than this are not replaced while one list of them stays in use. */
 const formerMax = 32;
 
@@ -105,7 +110,7 @@ async function ask(source: Source, machine: string, { sender, deadline }: Refres
     if (timeoutMs < 1) break;
     const headers = { "X-Proa-Timeout-Ms": String(timeoutMs) };
     const request = requestOf("POST /v1/context", { body: { machine }, headers });
-    const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
+    const limits = { headersTimeoutMs: timeoutMs + graceMs, totalTimeoutMs: timeoutMs + graceMs };
     const result = await exchange(endpoint, request, limits, sender);
     if (result.kind === "failed") {
       failure = result.rejection ?? new ProaError("UNREACHABLE", `${unpin(endpoint).endpoint}: ${result.reason}`);

@@ -13,7 +13,7 @@ import { canonicalPath, isSameFile } from "../../lib/same_file.ts";
 import { pause } from "../../lib/sleep.ts";
 import { orNull, wrapWriteErrors } from "../../lib/system_errors.ts";
 import type { TlsPaths } from "../../net/tls/credentials.ts";
-import { lockedError, lockFilesIn, lockPauseMs, tryLockFilesIn } from "../../runtime/file_lock.ts";
+import { type FilesLock, lockedError, lockFilesIn, lockPauseMs, tryLockFilesIn } from "../../runtime/file_lock.ts";
 import { mayReadUserIds } from "../../runtime/permissions.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
 import {
@@ -63,7 +63,7 @@ export function changeContexts(env: Variables, change: (before: Contexts) => Con
 }
 
 /** A refresh can be repeated, so it does not wait long for the lock. Milliseconds. */
-const refreshWaitMsMax = 500;
+const refreshWaitMsMax = 1500;
 
 /**
  * Saves what `decide` returns under the lock for the context `name`, which has the files `paths`. Resolves to false for null.
@@ -78,11 +78,12 @@ export async function refreshContext(
   const directory = dirname(canonicalPath(path));
   const { clock } = systemPlatform;
   const deadline = clock.now() + refreshWaitMsMax;
-  let lock = tryLockFilesIn(directory);
-  for (; lock === null; lock = tryLockFilesIn(directory)) {
-    if (decide() === null) return false; // the holder has come first
-    if (clock.now() > deadline) throw lockedError(directory);
-    await pause(clock, lockPauseMs);
+  let lock: FilesLock | null = null;
+  while (lock === null) {
+    if (decide() === null) return false; // a process that has nothing to save must not delay the one that has
+    lock = tryLockFilesIn(directory);
+    if (lock === null && clock.now() > deadline) throw lockedError(directory);
+    if (lock === null) await pause(clock, lockPauseMs);
   }
   try {
     const change = decide();
