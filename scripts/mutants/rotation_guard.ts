@@ -5,9 +5,9 @@ const guard = "src/service/access/rotation_guard.ts";
 const access = "src/service/access/access.ts";
 const rotation = "src/service/join/ca_rotation.ts";
 
-const everyRoute = "enabled: false a forged certificate";
-const oldNode = "enabled: false a node certificate of the old CA";
-const starter = "with {} can only end it earlier";
+const everyRoute = "without users, a forged certificate";
+const oldNode = "without users, a node certificate of the old CA";
+const starter = "a plain rotation can only end it earlier";
 const belowLevel = "a rotation below level 10";
 
 function guardMutant(name: string, title: string, file: string, find: string, replace: string): Mutant {
@@ -47,7 +47,7 @@ export const rotationGuardMutants: readonly Mutant[] = [
   ),
   guardMutant(
     "a node that missed the start needs no voucher",
-    "enabled: false a node that has missed the start",
+    "without users, a node that has missed the start",
     guard,
     "return !isSameSecret(",
     "return false && !isSameSecret(",

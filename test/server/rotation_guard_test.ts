@@ -1,5 +1,5 @@
 /** What the credentials of an old disk can do during a rotation of the CA, and what other clients keep. In virtual time. */
-import { describe, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { apiRoutes } from "../../src/api/routes.ts";
 import { writeToken } from "../../src/auth/tokens.ts";
 import type { Client } from "../../src/client/client.ts";
@@ -151,157 +151,171 @@ const outcomeOf = (call: Promise<unknown>): Promise<string> =>
 const newRecord = written(writeRecordChanges, [{ name: "door", value: "open" }]);
 const newRole = written(writeRules, [{ kind: "addRole", name: "door" }]);
 
-describe.each([true, false])("during a rotation, with users enabled: %p", (hasUsers) => {
-  test("a forged certificate and the old key of a host keep their keys, and lose every route of root", () =>
-    withCluster({ hasUsers }, async (scene) => {
-      const { cluster, leader, follower, other } = scene;
-      const pairs = [scene.forge(), materialIn(cluster.pkiOf(other), "root")];
-      const clients = pairs.map((pair) => scene.clientOf(pair));
-      const frames = pairs.flatMap((pair) => [leader, follower].map((host) => scene.framesOf(pair, host)));
-      for (const send of frames) expect(await send(newRecord)).toBe("done");
-      for (const { session } of clients) await session.etcd(follower, "Auth/UserList", {});
-      await scene.startRotation();
+/** Also runs the test with users. The title is spelled out for the mutants, which select one test by it. */
+function testBothModes(title: `without users, ${string}`, body: (scene: Scene) => Promise<void>): void {
+  test(title, () => withCluster({ hasUsers: false }, body));
+  test(title.replace("without", "with"), () => withCluster({}, body));
+}
 
-      const ofRoot = Object.entries(apiRoutes).filter(
-        ([name, { needs }]) => needs === "root" && !/faults|demo/.test(name),
-      );
-      expect(ofRoot.length).toBeGreaterThan(25);
-      for (const [at, { session, on }] of clients.entries()) {
-        const host = at === 0 ? follower : leader;
-        for (const [name] of ofRoot) {
-          const [method, path] = name.replaceAll(/\{\w+\}/g, "team").split(" ");
-          const request = { method, path, ...(method !== "GET" && { body: "{}" }) };
-          expect([name, await outcomeOf(session.http(host, request))]).toEqual([name, limited]);
-        }
-        const etcdCalls = {
-          "Auth/UserAdd": { name: "door", password: "open" },
-          "Auth/UserChangePassword": { name: "root", password: "open" },
-          "Auth/AuthDisable": {},
-          "Cluster/MemberRemove": { ID: other.id },
-          "Maintenance/Snapshot": {},
-          "Maintenance/MoveLeader": { targetID: other.id },
-          "KV/Compact": { revision: 1 },
-        };
-        for (const [method, request] of Object.entries(etcdCalls))
-          expect([method, (await rejection(session.etcd(follower, method, request))).message]).toEqual([
-            method,
-            expect.stringContaining("the CA is being rotated"),
-          ]);
-        expect(await outcomeOf(on(host).admin.changeUser("root", { password: "open" }))).toBe(limited);
-        expect(await outcomeOf(on(other, "team").admin.changeSettings({ history_revisions: 5 }))).toBe(limited);
-        for (const space of ["default", "team"]) await on(other, space).put("key", "value");
-        await session.etcd(follower, "KV/Put", { key: Buffer.from("key") });
-        expect((await on(host).admin.ca()).previous).not.toBeNull();
+testBothModes(
+  "without users, a forged certificate and the old key of a host keep their keys, and lose every route of root",
+  async (scene) => {
+    const { cluster, leader, follower, other } = scene;
+    const pairs = [scene.forge(), materialIn(cluster.pkiOf(other), "root")];
+    const clients = pairs.map((pair) => scene.clientOf(pair));
+    const frames = pairs.flatMap((pair) => [leader, follower].map((host) => scene.framesOf(pair, host)));
+    for (const send of frames) expect(await send(newRecord)).toBe("done");
+    for (const { session } of clients) await session.etcd(follower, "Auth/UserList", {});
+    await scene.startRotation();
+
+    const ofRoot = Object.entries(apiRoutes).filter(
+      ([name, { needs }]) => needs === "root" && !/faults|demo/.test(name),
+    );
+    expect(ofRoot.length).toBeGreaterThan(25);
+    for (const [at, { session, on }] of clients.entries()) {
+      const host = at === 0 ? follower : leader;
+      for (const [name] of ofRoot) {
+        const [method, path] = name.replaceAll(/\{\w+\}/g, "team").split(" ");
+        const request = { method, path, ...(method !== "GET" && { body: "{}" }) };
+        expect([name, await outcomeOf(session.http(host, request))]).toEqual([name, limited]);
       }
-      for (const send of frames) expect([await send(newRecord), await send(newRole)]).toEqual([limited, limited]);
-    }));
-
-  test("recorded and new certificates administer the cluster through any node, also at the start and the end", () =>
-    withCluster({ hasUsers }, async (scene) => {
-      const { cluster, other } = scene;
-      const recorded = await scene.issue();
-      const administer = async (pair: KeyPair, name: string): Promise<void> => {
-        const { on } = scene.clientOf(pair);
-        await on(other).admin.addRole({ name });
-        await on(other).admin.scrub();
-        await on(other, "team").admin.changeSettings({ history_revisions: 500 });
+      const etcdCalls = {
+        "Auth/UserAdd": { name: "door", password: "open" },
+        "Auth/UserChangePassword": { name: "root", password: "open" },
+        "Auth/AuthDisable": {},
+        "Cluster/MemberRemove": { ID: other.id },
+        "Maintenance/Snapshot": {},
+        "Maintenance/MoveLeader": { targetID: other.id },
+        "KV/Compact": { revision: 1 },
       };
-      await administer(recorded, "before");
-      await scene.rotate();
-      await administer(recorded, "start");
-      const issued = await scene.operator.insist("issue", () => scene.issue());
-      await scene.startRotation();
-      await administer(issued, "overlap");
-      await scene.rotate({ overlap_ms: 0 });
-      await cluster.until(() => scene.leader.node.records.get(guardRecord) === null);
-      await administer(issued, "end");
-    }));
+      for (const [method, request] of Object.entries(etcdCalls))
+        expect([method, (await rejection(session.etcd(follower, method, request))).message]).toEqual([
+          method,
+          expect.stringContaining("the CA is being rotated"),
+        ]);
+      expect(await outcomeOf(on(host).admin.changeUser("root", { password: "open" }))).toBe(limited);
+      expect(await outcomeOf(on(other, "team").admin.changeSettings({ history_revisions: 5 }))).toBe(limited);
+      for (const space of ["default", "team"]) await on(other, space).put("key", "value");
+      await session.etcd(follower, "KV/Put", { key: Buffer.from("key") });
+      expect((await on(host).admin.ca()).previous).not.toBeNull();
+    }
+    for (const send of frames) expect([await send(newRecord), await send(newRole)]).toEqual([limited, limited]);
+  },
+);
 
-  test("a node that has missed the start forwards no administrative request of a forged certificate", () =>
-    withCluster({ hasUsers }, async (scene) => {
-      const { cluster, leader, other } = scene;
-      const [forged, recorded] = [scene.forge(), await scene.issue()];
-      const senders = [forged, scene.forgeNode(leader.id), recorded].map((pair) => scene.framesOf(pair, other));
-      cluster.stateOf(other).laggingGroup = 0;
-      await scene.rotate();
-      const { admin } = scene.clientOf(forged).on(other, "team");
-      const attempts = [
-        ...senders.slice(0, 2).map((send) => send(newRecord)),
-        outcomeOf(admin.transferLeadership(scene.follower.id)),
-        outcomeOf(admin.changeSettings({ history_revisions: 5 })),
-      ];
-      for (const outcome of await Promise.all(attempts)) expect(["done", "served"]).not.toContain(outcome);
-      expect(other.node.records.get(guardRecord)).toBeNull();
-      const control = senders[2](newRole);
-      await cluster.sleep(100);
-      cluster.stateOf(other).laggingGroup = undefined;
-      expect(await control).toBe("done");
-      expect(leader.node.records.get("door")).toBeNull();
-    }));
+testBothModes(
+  "without users, recorded and new certificates administer the cluster through any node, also at the start and the end",
+  async (scene) => {
+    const { cluster, other } = scene;
+    const recorded = await scene.issue();
+    const administer = async (pair: KeyPair, name: string): Promise<void> => {
+      const { on } = scene.clientOf(pair);
+      await on(other).admin.addRole({ name });
+      await on(other).admin.scrub();
+      await on(other, "team").admin.changeSettings({ history_revisions: 500 });
+    };
+    await administer(recorded, "before");
+    await scene.rotate();
+    await administer(recorded, "start");
+    const issued = await scene.operator.insist("issue", () => scene.issue());
+    await scene.startRotation();
+    await administer(issued, "overlap");
+    await scene.rotate({ overlap_ms: 0 });
+    await cluster.until(() => scene.leader.node.records.get(guardRecord) === null);
+    await administer(issued, "end");
+  },
+);
 
-  test("a node certificate of the old CA administers nothing, even while a member is down", () =>
-    withCluster({ hasUsers }, async (scene) => {
-      const { cluster, leader, follower, other } = scene;
-      const token = scene.forgeToken("node");
-      const pairs = [materialIn(cluster.pkiOf(other), "node"), scene.forgeNode(9)];
-      cluster.switchedOff.add(other);
-      cluster.kill(other);
-      const senders = pairs.map((pair) => scene.framesOf(pair, leader));
-      for (const send of senders) expect(await send(newRecord, { hops: 1, proof: token })).toBe("done");
-      await scene.rotate();
-      for (const send of senders)
-        for (const proof of [token, `${token}...guess`, "....", undefined])
-          expect(await send(newRole, { hops: 1, proof })).toBe("UNAUTHORIZED");
-      const { session } = scene.clientOf(pairs[0], { token });
-      const post = (body: object) =>
-        outcomeOf(session.http(leader, { method: "POST", path: "/v1/members", body: JSON.stringify(body) }));
-      expect(await outcomeOf(session.http(leader, { method: "GET", path: "/v1/snapshot" }))).toBe("UNAUTHORIZED");
-      expect(await post({ remove: follower.id })).toBe("UNAUTHORIZED");
-      expect(await post({ move: serverOf(follower.id) })).toBe("UNAUTHORIZED");
-      // The member that is down may return at another address, and can neither sign a token nor vouch.
-      expect(await post({ move: { id: other.id, replicate: "n8:1", service: "n8:2" } })).toBe("MEMBERSHIP_REFUSED");
+testBothModes(
+  "without users, a node that has missed the start forwards no administrative request of a forged certificate",
+  async (scene) => {
+    const { cluster, leader, other } = scene;
+    const [forged, recorded] = [scene.forge(), await scene.issue()];
+    const senders = [forged, scene.forgeNode(leader.id), recorded].map((pair) => scene.framesOf(pair, other));
+    cluster.stateOf(other).laggingGroup = 0;
+    await scene.rotate();
+    const { admin } = scene.clientOf(forged).on(other, "team");
+    const attempts = [
+      ...senders.slice(0, 2).map((send) => send(newRecord)),
+      outcomeOf(admin.transferLeadership(scene.follower.id)),
+      outcomeOf(admin.changeSettings({ history_revisions: 5 })),
+    ];
+    for (const outcome of await Promise.all(attempts)) expect(["done", "served"]).not.toContain(outcome);
+    expect(other.node.records.get(guardRecord)).toBeNull();
+    const control = senders[2](newRole);
+    await cluster.sleep(100);
+    cluster.stateOf(other).laggingGroup = undefined;
+    expect(await control).toBe("done");
+    expect(leader.node.records.get("door")).toBeNull();
+  },
+);
 
-      const isPeer = (id: number): boolean => {
-        const connection = new PeerConnection();
-        cluster.tlsOf(leader.id).acceptPeer(scene.forgeNode(id), id, connection);
-        return !connection.isClosed;
-      };
-      await scene.operator.awaitStatus("get new certificates", (status) => status.waiting_for.length === 1);
-      expect([follower.id, 9, other.id].map(isPeer)).toEqual([false, false, true]);
-    }));
+testBothModes(
+  "without users, a node certificate of the old CA administers nothing, even while a member is down",
+  async (scene) => {
+    const { cluster, leader, follower, other } = scene;
+    const token = scene.forgeToken("node");
+    const pairs = [materialIn(cluster.pkiOf(other), "node"), scene.forgeNode(9)];
+    cluster.switchedOff.add(other);
+    cluster.kill(other);
+    const senders = pairs.map((pair) => scene.framesOf(pair, leader));
+    for (const send of senders) expect(await send(newRecord, { hops: 1, proof: token })).toBe("done");
+    await scene.rotate();
+    for (const send of senders)
+      for (const proof of [token, `${token}...guess`, "....", undefined])
+        expect(await send(newRole, { hops: 1, proof })).toBe("UNAUTHORIZED");
+    const { session } = scene.clientOf(pairs[0], { token });
+    const post = (body: object) =>
+      outcomeOf(session.http(leader, { method: "POST", path: "/v1/members", body: JSON.stringify(body) }));
+    expect(await outcomeOf(session.http(leader, { method: "GET", path: "/v1/snapshot" }))).toBe("UNAUTHORIZED");
+    expect(await post({ remove: follower.id })).toBe("UNAUTHORIZED");
+    expect(await post({ move: serverOf(follower.id) })).toBe("UNAUTHORIZED");
+    // The member that is down may return at another address, and can neither sign a token nor vouch.
+    expect(await post({ move: { id: other.id, replicate: "n8:1", service: "n8:2" } })).toBe("MEMBERSHIP_REFUSED");
 
-  test("calls and watches of a certificate continue through the start and the end", () =>
-    withCluster({ hasUsers }, async (scene) => {
-      const { cluster, other } = scene;
-      let pair = await scene.issue();
-      const session = cluster.newSession("program", () => ({ ...pair, rejectUnauthorized: false }), {
-        timeoutMs: 5000,
-      });
-      const clients = ["default", "team"].map((space) => cluster.connect(session, other, space));
-      const abort = new AbortController();
-      let isRunning = true;
-      const runs = clients.map(async (client) => {
-        const { revision } = await client.put("key", "0");
-        const seen: number[] = [];
-        const watching = (async () => {
-          for await (const event of client.watch({ key: "key", from: revision + 1, signal: abort.signal }))
-            seen.push(event.revision);
-        })().catch(asProaError);
-        const put: number[] = [];
-        for (; isRunning; await cluster.sleep(20)) put.push((await client.put("key", "1")).revision);
-        await Promise.race([watching, cluster.until(() => seen.length === put.length)]);
-        expect(seen).toEqual(put);
-      });
-      await cluster.sleep(100);
-      await scene.startRotation();
-      pair = await scene.issue();
-      await scene.rotate({ overlap_ms: 0 });
-      await scene.awaitEnd();
-      isRunning = false;
-      await Promise.all(runs);
-      abort.abort();
-    }));
-});
+    const isPeer = (id: number): boolean => {
+      const connection = new PeerConnection();
+      cluster.tlsOf(leader.id).acceptPeer(scene.forgeNode(id), id, connection);
+      return !connection.isClosed;
+    };
+    await scene.operator.awaitStatus("get new certificates", (status) => status.waiting_for.length === 1);
+    expect([follower.id, 9, other.id].map(isPeer)).toEqual([false, false, true]);
+  },
+);
+
+testBothModes(
+  "without users, calls and watches of a certificate continue through the start and the end",
+  async (scene) => {
+    const { cluster, other } = scene;
+    let pair = await scene.issue();
+    const session = cluster.newSession("program", () => ({ ...pair, rejectUnauthorized: false }), {
+      timeoutMs: 5000,
+    });
+    const clients = ["default", "team"].map((space) => cluster.connect(session, other, space));
+    const abort = new AbortController();
+    let isRunning = true;
+    const runs = clients.map(async (client) => {
+      const { revision } = await client.put("key", "0");
+      const seen: number[] = [];
+      const watching = (async () => {
+        for await (const event of client.watch({ key: "key", from: revision + 1, signal: abort.signal }))
+          seen.push(event.revision);
+      })().catch(asProaError);
+      const put: number[] = [];
+      for (; isRunning; await cluster.sleep(20)) put.push((await client.put("key", "1")).revision);
+      await Promise.race([watching, cluster.until(() => seen.length === put.length)]);
+      expect(seen).toEqual(put);
+    });
+    await cluster.sleep(100);
+    await scene.startRotation();
+    pair = await scene.issue();
+    await scene.rotate({ overlap_ms: 0 });
+    await scene.awaitEnd();
+    isRunning = false;
+    await Promise.all(runs);
+    abort.abort();
+  },
+);
 
 test("the start of a rotation ends the tokens, and later tokens need no leader and outlast the end", () =>
   withCluster({}, async (scene) => {
@@ -347,34 +361,35 @@ test("a token lifts no limit while users are disabled", () =>
 test("a recorded key is limited once its record has expired", () =>
   withCluster({}, async (scene) => {
     const pair = await scene.forgeRootFor(await scene.issue("root", { lifetime_ms: 5000 }));
-    const { admin } = scene.clientOf(pair).on(scene.other);
+    const send = scene.framesOf(pair, scene.leader);
     await scene.startRotation();
-    await admin.users();
+    await scene.cluster.sleep(1000); // the hosts list their new certificates, and the records then stay the same
+    expect(await send(newRole)).toBe("done");
     await scene.cluster.sleep(5000);
-    expect(await outcomeOf(admin.users())).toBe(limited);
+    expect(await send(newRecord)).toBe(limited);
   }));
 
-test.each([{ overlap_ms: hourMs }, {}])(
-  "the key that has started a rotation with %j can only end it earlier",
-  (terms) =>
-    withCluster({}, async (scene) => {
-      const [starter, forger] = [scene.forge(), scene.forge()].map(
-        (pair) => scene.clientOf(pair).on(scene.other).admin,
-      );
-      await scene.issue(); // holds up the old CA
-      const { previous } = await scene.rotate(terms, starter);
-      await scene.cluster.sleep(1000);
-      expect((await scene.rotate(terms, starter)).previous).toEqual(previous);
-      expect(await outcomeOf(scene.rotate({ overlap_ms: 0 }, forger))).toBe(limited);
-      expect(await outcomeOf(scene.rotate({ overlap_ms: 0, force: true }, starter))).toBe(limited);
-      const shorter = await scene.rotate({ overlap_ms: hourMs / 2 }, starter);
-      expect(shorter.previous).toMatchObject({ has_deadline: true, awaits_clients: previous.awaits_clients });
-      expect(await outcomeOf(scene.rotate({ overlap_ms: 2 * hourMs }, starter))).toBe(limited);
-      expect((await starter.certificates()).certificates).not.toEqual([]);
-      await scene.rotate({ overlap_ms: 0 }, starter);
-      await scene.awaitEnd();
-    }),
-);
+test("the key that has started a plain rotation can only end it earlier", () =>
+  withCluster({}, (scene) => checkStarter(scene, {})));
+
+test("the key that has started an overlap can only shorten it", () =>
+  withCluster({}, (scene) => checkStarter(scene, { overlap_ms: hourMs })));
+
+async function checkStarter(scene: Scene, terms: object): Promise<void> {
+  const [starter, forger] = [scene.forge(), scene.forge()].map((pair) => scene.clientOf(pair).on(scene.other).admin);
+  await scene.issue(); // holds up the old CA
+  const { previous } = await scene.rotate(terms, starter);
+  await scene.cluster.sleep(1000);
+  expect((await scene.rotate(terms, starter)).previous).toEqual(previous);
+  expect(await outcomeOf(scene.rotate({ overlap_ms: 0 }, forger))).toBe(limited);
+  expect(await outcomeOf(scene.rotate({ overlap_ms: 0, force: true }, starter))).toBe(limited);
+  const shorter = await scene.rotate({ overlap_ms: hourMs / 2 }, starter);
+  expect(shorter.previous).toMatchObject({ has_deadline: true, awaits_clients: previous.awaits_clients });
+  expect(await outcomeOf(scene.rotate({ overlap_ms: 2 * hourMs }, starter))).toBe(limited);
+  expect((await starter.certificates()).certificates).not.toEqual([]);
+  await scene.rotate({ overlap_ms: 0 }, starter);
+  await scene.awaitEnd();
+}
 
 test("a rotation below level 10 limits nothing and ends the tokens at its end", () =>
   withCluster({ level: floorLevel }, async (scene) => {
