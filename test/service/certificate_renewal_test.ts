@@ -189,12 +189,12 @@ test("a restore lets only the records that were valid in the backup renew", () =
     for (let round = 0; round < 2; round++) pair = await world.sleep(dueMs).then(() => renew(pair));
     await changeRecords(callOn(), saved);
     await issue({ user: "root", lifetime_ms: 100 * lifetimeMs, renewable: false }); // deletes ended records
-    await world.sleep(dueMs);
-    pair = await renew(pair);
-    await update(pair);
     expect(
       await renew(await sign("shop", { key: expired.key, validity: validFor(1, new Date(world.wallTime() + 400)) })),
     ).toBeNull();
+    await world.sleep(dueMs);
+    pair = await renew(pair);
+    await update(pair);
     expect((await list()).expiring.filter(({ missed_by }) => missed_by)).toEqual([]);
   }));
 
