@@ -108,6 +108,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "the records of the CA and the lineage",
   },
   {
+    from: /^src\/recovery\/(lost_hosts|restored_certificates)\.ts$/,
+    to: /^src\/service\/access\/(certificate_records|lost_renewals)\.ts$/,
+    because: "the records of client certificates",
+  },
+  {
     from: /^src\/recovery\//,
     to: /^src\/service\/backup\//,
     because: "it shares the targets and the encryption of scheduled backups",
