@@ -1,5 +1,4 @@
 /** Describes the listed client certificates, for `proa cert ls` and the dashboard. Pure. */
-import { firstSerialOf } from "../net/tls/serial_number.ts";
 import type { Json } from "./types.ts";
 
 type Certificate = Json<"clientCertificate">;
@@ -24,12 +23,10 @@ export function certificateRows(
   nowMs: number,
 ): readonly CertificateRow[] {
   const expiringKeys = new Set(expiring.map(certificateKey));
-  // A client may renew between the two requests.
-  const firstOf = ({ serial }: { readonly serial: string }): string => firstSerialOf(serial) ?? serial;
-  const held = Map.groupBy(holders, firstOf);
+  const held = Map.groupBy(holders, ({ serial }) => serial);
   const rows = [...expiring, ...certificates.filter((one) => !expiringKeys.has(certificateKey(one)))].map(
     (certificate): CertificateRow => {
-      const own = held.get(firstOf(certificate)) ?? [];
+      const own = held.get(certificate.serial) ?? [];
       const facts = { isHolder: own.length > 0, isExpiring: expiringKeys.has(certificateKey(certificate)), nowMs };
       const holding = own.flatMap(({ machine }) => machine ?? []);
       const machines = machinesText(certificate, holding);
