@@ -57,7 +57,7 @@ function chainOf(leaf: DetailedPeerCertificate): readonly string[] {
   const chain: string[] = [];
   let link: Partial<DetailedPeerCertificate> | undefined = leaf;
   for (; link?.raw !== undefined && chain.length < chainLengthMax; link = link.issuerCertificate) {
-    const der = link.raw.toString("base64");
+    const der = Buffer.from(link.raw).toString("base64"); // on Deno, `raw` is a plain Uint8Array
     if (chain.includes(der)) break;
     chain.push(der);
   }

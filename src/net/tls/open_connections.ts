@@ -46,8 +46,8 @@ export class OpenConnections {
     for (const [raw, secure] of this.sockets) {
       const presented = (secure?.getPeerCertificate() as Partial<PeerCertificate> | null | undefined)?.raw;
       if (secure !== null && presented === undefined) continue;
-      if (presented !== undefined && isTrusted(pemOf({ label: "CERTIFICATE", base64: presented.toString("base64") })))
-        continue;
+      const base64 = presented && Buffer.from(presented).toString("base64"); // on Deno, `raw` is a plain Uint8Array
+      if (base64 !== undefined && isTrusted(pemOf({ label: "CERTIFICATE", base64 }))) continue;
       secure?.destroy();
       raw.destroy();
     }

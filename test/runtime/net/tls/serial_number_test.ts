@@ -40,6 +40,12 @@ async function presented(cert: string) {
   return certificate;
 }
 
+test("the chain of a handshake leads to its CA, and has the key for a renewal", async () => {
+  const certificate = await presented(ada.cert);
+  expect(x509Cryptography.chainLeadsTo(certificate.chain, authority.pair.cert)).toBe(true);
+  expect(x509Cryptography.publicKeyIn(certificate)).toBe(x509Cryptography.publicKeyOf(ada.key));
+});
+
 /** The second text is the name under which 0.5.0 on Deno has stored the revocation. */
 const samples: readonly (readonly [bigint, ...string[]])[] = [
   [0n, "00"],
@@ -59,7 +65,7 @@ for (const [serial, ...stored] of samples)
       const certificate = await presented(cert);
       expect(x509Cryptography.identityOf(cert).serial).toBe(stored[0]);
       const isRevokedBy = (name: string): boolean => {
-        const records = { list: (prefix: string) => [{ name: prefix + name }] };
+        const records = { list: (prefix: string) => [{ name: prefix + name, value: "{}" }] };
         return new RevokedCertificates({ records, onChange() {} }).isRevoked({ certificate });
       };
       expect([...stored, "02"].filter(isRevokedBy)).toEqual(stored);
