@@ -156,7 +156,7 @@ test(
   withEmbeddedHosts(async (a, _, laptop) => {
     await a.init();
     await a.admin.addUser({ name: "a d;a", password: null });
-    await a.ok("proa context export ada.json --for 'a d;a' --days 2");
+    await a.ok("proa context export ada.json --for 'a d;a' --days 2 --no-renew");
     await laptop.ok(`proa context import ${a.home}/ada.json --name prod`);
     const advice = async (): Promise<string> =>
       /the client certificate .* → (.*)/.exec((await laptop.run("proa doctor --context prod")).stdout)?.[1] ?? "none";
