@@ -7,6 +7,7 @@ import { sourceAmong } from "../../src/client/context/source.ts";
 import type { ContextChange, ContextStorage, StoredContext } from "../../src/client/context/storage.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { plainHttp } from "../../src/client/security.ts";
+import { pause } from "../../src/lib/sleep.ts";
 import { type Platform, systemPlatform } from "../../src/runtime/platform.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
@@ -21,12 +22,15 @@ class Machine implements ContextStorage {
   /** Runs when a process asks the cluster for its context. */
   onAsk = (): void => undefined;
   clockOffsetMs = 0;
+  /** Delays each HTTP request. */
+  delayMs = 0;
   private readonly platform: Platform = {
     ...systemPlatform,
     wallTime: () => systemPlatform.wallTime() + this.clockOffsetMs,
-    fetch: (url, request) => {
+    fetch: async (url, request) => {
       this.requests.push(new URL(url).pathname);
       if (url.endsWith("/v1/context")) this.onAsk();
+      if (this.delayMs > 0) await pause(systemPlatform.clock, this.delayMs);
       return systemPlatform.fetch(url, request);
     },
   };
@@ -89,6 +93,22 @@ describe("a keeper", () => {
       machine.requests.length = 0;
       await machine.command();
       expect(machine.requests).toEqual(["/api/status"]);
+    }));
+
+  test("allows more time after a failure, if the nodes have become slow", () =>
+    inVirtualTime(async ({ cluster, client: admin, other }) => {
+      const machine = new Machine(cluster.nodes.map(({ endpoint }) => endpoint));
+      const { client, keeper } = machine.program();
+      using _client = client;
+      await client.put("a", "1");
+      await keeper.settle();
+      machine.onAsk = () => {
+        if (machine.delayMs > 0) return;
+        machine.delayMs = 2500;
+        throw new Error("connection lost");
+      };
+      await admin.admin.removeMember(other.id);
+      await until("the context has changed", () => keeper.endpoints?.includes(other.endpoint) === false);
     }));
 
   test("hears of a removal by a push, and tells the other processes of the machine", () =>

@@ -43,6 +43,8 @@ export interface ExpiryWarning {
 
 /** The time for one request on a fast network, and on any network. Milliseconds. */
 const requestMs = { min: 1500, max: 10_000 };
+/** The response time that is assumed after a failure doubles between these limits. Milliseconds. */
+const slowResponseMs = { first: 1500, max: 3000 };
 /** The pause after a failure doubles between these limits. Milliseconds. */
 const backoffMs = { first: 1000, max: 60_000 };
 /** How often a running client reads its context, and how often while another process refreshes it. Milliseconds. */
@@ -240,8 +242,12 @@ export class ContextKeeper implements AnnouncementListener {
   }
 
   /** False if another process has come first. */
-  private async refresh(context: KnownContext, announcement: Announcement): Promise<boolean> {
+  private async refresh(context: KnownContext, heard: Announcement): Promise<boolean> {
     const { storage, platform, trace } = this.options;
+    // The nodes may have become slower since the announcement. With fixed limits, every attempt would then fail.
+    const { failures = 0 } = this.lastAttempt(context) ?? {};
+    const assumedMs = failures === 0 ? 0 : Math.min(slowResponseMs.max, slowResponseMs.first * 2 ** (failures - 1));
+    const announcement = { ...heard, elapsedMs: Math.max(heard.elapsedMs, assumedMs) };
     const limitMs = Math.min(requestMs.max, requestMs.min + 3 * announcement.elapsedMs);
     const now = platform.wallTime();
     const attempt = {
