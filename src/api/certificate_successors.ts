@@ -1,5 +1,4 @@
 /** Decides which client certificates have a successor, for the nodes and the doctor. */
-import { expiryWarningMs } from "../net/tls/member_certificate.ts";
 
 /** Times are in milliseconds since 1970. */
 interface Lifetime {
@@ -18,11 +17,6 @@ export function lastOfEachUser<C extends Lifetime>(certificates: readonly C[], n
   const sorted = [...certificates].sort((a, b) => a.expiresAt - b.expiresAt);
   const byUser = Map.groupBy(sorted.toReversed(), ({ name }) => name);
   return sorted.filter((one) => byUser.get(one.name)?.some((next) => succeeds(next, one, now)) !== true);
-}
-
-/** Whether a certificate that is renewed after half of `lifetimeMs` has missed that, and expires soon. */
-export function isOverdue(remainingMs: number, lifetimeMs: number): boolean {
-  return remainingMs < Math.min(expiryWarningMs, lifetimeMs / 4);
 }
 
 function succeeds(next: Lifetime, { expiresAt, isUnverified }: Lifetime, now: number): boolean {

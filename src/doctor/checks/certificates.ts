@@ -1,8 +1,7 @@
 /** Certificates that expire soon: those of the nodes, of the doctor itself and of other clients. Also unfinished CA rotations. */
-import { isOverdue } from "../../api/certificate_successors.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding, Severity } from "../finding.ts";
-import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
+import { backdateMs, expiryWarningMs, isMemberName, isOverdue } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
 import { listText, nodesText } from "../../lib/phrases.ts";
 import { forShell, optionWords, quoteAlways } from "../../lib/shell_quote.ts";

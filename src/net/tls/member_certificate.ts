@@ -35,6 +35,11 @@ export function parseMemberName({ commonName, organizations, isServer }: ClientC
   return { id: Number(commonName.slice(namePrefix.length)), clusterId: organizations[0] ?? "" };
 }
 
+/** Whether a certificate that is renewed after half of `lifetimeMs` has missed that, and expires soon. */
+export function isOverdue(remainingMs: number, lifetimeMs: number): boolean {
+  return remainingMs < Math.min(expiryWarningMs, lifetimeMs / 4);
+}
+
 export function validFor(lifetimeMs: number, now = new Date()): Validity {
   return { from: new Date(now.getTime() - backdateMs), until: new Date(now.getTime() + lifetimeMs) };
 }

@@ -3,7 +3,8 @@ import type { ServiceContext } from "../context.ts";
 import { isRenewable, issuedIn, revocationOf, type StoredCertificate } from "./certificate_records.ts";
 import type { Cryptography } from "../join/cryptography.ts";
 import { authorityIn, type Records, rotationIn } from "../join/join_records.ts";
-import { isOverdue, lastOfEachUser } from "../../api/certificate_successors.ts";
+import { isOverdue } from "../../net/tls/member_certificate.ts";
+import { lastOfEachUser } from "../../api/certificate_successors.ts";
 
 type DatedCertificate = StoredCertificate & {
   readonly name: string;
