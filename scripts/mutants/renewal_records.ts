@@ -31,7 +31,7 @@ export const renewalRecordMutants: readonly Mutant[] = [
     "await catchUp(call);",
     "",
   ]),
-  bug("a renewal restores a deleted record", "a revocation wins every race", [
+  bug("a renewal restores a deleted record", "revocation of the key", [
     "certificate_list",
     "updated.map((one) => updateChange(records, one))",
     "updated.map((one) => ({ ...updateChange(records, one), ifRevision: undefined }))",
@@ -41,7 +41,7 @@ export const renewalRecordMutants: readonly Mutant[] = [
     "next.expiresAt > known.expiresAt",
     "next.expiresAt !== known.expiresAt",
   ]),
-  bug("a revocation spares the key", "by the number of generation 0", [
+  bug("a revocation spares the key", "number of the first certificate", [
     "revoked_certificates",
     "this.inherited.add(key);",
     "void 0;",
@@ -51,17 +51,17 @@ export const renewalRecordMutants: readonly Mutant[] = [
     "this.inherited.add(certificate.serial);",
     "void 0;",
   ]),
-  bug("a key is claimed during a rotation", "after a rotation, only root", [
+  bug("a key is claimed during a rotation", "the start of a rotation", [
     "certificate_claims",
     " || authority.previous !== undefined",
     "",
   ]),
-  bug("a key is claimed after a restore", "after a restore, only root", [
+  bug("a key is claimed after a restore", "the restore of a backup", [
     "certificate_claims",
     "isInheritedCa(node.records, cert)",
     "false",
   ]),
-  bug("a key is claimed after a removal", "after the removal of a member, only root", [
+  bug("a key is claimed after a removal", "the removal of a member", [
     "certificate_claims",
     "unknownTo.includes(id)",
     "true",

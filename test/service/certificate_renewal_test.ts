@@ -108,7 +108,7 @@ test("a follower that has missed a revocation grants no successor", () =>
     expect((await renewal).reason).toBe("certificate_revoked");
   }));
 
-test.each(["revocation", "removal of the user"])("a %s wins every race with a renewal", (end) =>
+test.each(["revocation of the key", "removal of the user"])("a %s wins every race with a renewal", (end) =>
   withOwnCa(async ({ world, leader, callOn, addUser, presented, issue, renew, rotate, settle, issued }) => {
     const pairs = [];
     for (let at = 0; at < 16; at++) pairs.push(await addUser(`u${at}`).then(() => issue({ user: `u${at}` })));
@@ -117,7 +117,7 @@ test.each(["revocation", "removal of the user"])("a %s wins every race with a re
     for (const [at, pair] of pairs.entries()) {
       const renewal = renew(pair).catch(() => null);
       await world.sleep(2 * at);
-      if (end === "revocation") await revokeCertificate(callOn(), { certificate: pair.cert });
+      if (end === "revocation of the key") await revokeCertificate(callOn(), { certificate: pair.cert });
       else await changeRules(callOn(), [{ kind: "deleteUser", name: `u${at}` }]).then(() => addUser(`u${at}`));
       granted.push(await renewal);
     }
@@ -129,18 +129,20 @@ test.each(["revocation", "removal of the user"])("a %s wins every race with a re
 );
 
 test.each([
-  ["file", 0],
-  ["file", 1],
-  ["number", 0],
-  ["number", 1],
-])("a revocation by the %s of generation %d ends all certificates of the key", (by, at) =>
+  ["file of the first certificate", 0],
+  ["file of a renewal", 1],
+  ["number of the first certificate", 0],
+  ["number of a renewal", 1],
+])("a revocation by the %s ends all certificates of the key", (by, at) =>
   withOwnCa(async ({ world, leader, callOn, callerOf, presented, issue, renew, sign, rotate, list }) => {
     const pairs = [await issue({ user: "root" })];
     await world.sleep(dueMs);
     pairs.push(await renew(pairs[0]));
     await rotate();
     pairs.push(await renew(pairs[1]), await sign("root", { key: pairs[0].key }));
-    const request = by === "file" ? { certificate: pairs[at].cert } : { serial: presented(pairs[at]).serialNumber };
+    const request = by.startsWith("file")
+      ? { certificate: pairs[at].cert }
+      : { serial: presented(pairs[at]).serialNumber };
     const own = await rejection(revokeCertificate(callOn(leader, callerOf(presented(pairs[2]))), request));
     expect(own.message).toContain("this request uses it");
     const { revoked_at } = await revokeCertificate(callOn(), request);
@@ -318,13 +320,13 @@ test("a certificate of 0.7.0 is recorded when its client presents it", () =>
     expect(await renew(pair)).not.toBeNull();
   }));
 
-test.each(["a rotation", "the removal of a member", "a restore"])(
+test.each(["the start of a rotation", "the removal of a member", "the restore of a backup"])(
   "after %s, only root records a certificate of 0.7.0",
   (event) =>
     withOwnCa(async ({ world, leader, other, callOn, listWithoutKey, renew, forge, rotate }) => {
       const pair = await listWithoutKey();
-      if (event === "a rotation") await rotate();
-      else if (event === "a restore")
+      if (event === "the start of a rotation") await rotate();
+      else if (event === "the restore of a backup")
         await changeRecords(callOn(), [inheritedCaChange(requireAuthority(leader.node.records))]);
       else await changeMembers(callOn(), { request: { kind: "remove", id: other.id }, plan: false });
       await world.sleep(dueMs);

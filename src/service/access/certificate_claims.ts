@@ -19,6 +19,7 @@ import {
   recordsOfKey,
   revocationOf,
   type StoredCertificate,
+  without,
 } from "./certificate_records.ts";
 import { acceptedSigner, lifetimeOf } from "./certificate_renewal.ts";
 
@@ -50,8 +51,7 @@ function recordAfterClaim(context: ServiceContext, certificate: ClientCertificat
   if (record === undefined || revocationOf(records, record) !== null) return null;
   const isAccepted = acceptsClaims(context);
   if (record.isClaimed) {
-    const { keyId: _, isClaimed: _claimed, ...withoutKey } = record;
-    if (isAccepted) return { ...withoutKey, lifetimeMs: null, isContested: true };
+    if (isAccepted) return { ...without(record, "keyId", "isClaimed"), lifetimeMs: null, isContested: true };
     return record.isContested ? null : { ...record, isContested: true };
   }
   const isOpen = keyOf(record) === undefined && record.lifetimeMs === undefined;

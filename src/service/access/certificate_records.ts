@@ -175,6 +175,16 @@ export function withRevocation(records: Records, certificate: StoredCertificate)
   return revokedAt === undefined ? certificate : { ...certificate, revokedAt };
 }
 
+/** A copy of `certificate` that lacks `fields`. */
+export function without(
+  certificate: StoredCertificate,
+  ...fields: readonly Exclude<keyof StoredCertificate, "serial">[]
+): StoredCertificate {
+  const copy = { ...certificate };
+  for (const field of fields) delete copy[field];
+  return copy;
+}
+
 export function storeChange(certificate: StoredCertificate): RecordChange {
   return { name: recordNameOf(certificate), value: JSON.stringify(certificate) };
 }

@@ -31,6 +31,7 @@ import {
   revocationRecords,
   revokedIn,
   type StoredCertificate,
+  without,
   withRevocation,
 } from "./certificate_records.ts";
 import { lifetimeOf, recordsKeys } from "./certificate_renewal.ts";
@@ -117,7 +118,8 @@ interface Addition {
 
 /** Returns `known` itself if the addition tells nothing new. */
 function recordAfterAdding(records: Records, { known, described, isVouchedFor }: Addition): StoredCertificate {
-  const { keyId, lifetimeMs: _, ...withoutKey } = described;
+  const { keyId } = described;
+  const withoutKey = without(described, "keyId", "lifetimeMs");
   if (keyId === undefined || described.host !== undefined) {
     const addsHost = described.host !== undefined && known?.host?.clusterId !== described.host.clusterId;
     const verifies = known?.isUnverified === true && described.isUnverified === undefined;
@@ -134,7 +136,7 @@ function recordAfterAdding(records: Records, { known, described, isVouchedFor }:
   if (host !== undefined) return { ...withoutKey, keyId, host };
   if (!isVouchedFor) return { ...withoutKey, lifetimeMs: null };
   if (known === undefined) return described;
-  const { isClaimed: _claimed, isContested: _contested, ...confirmed } = known;
+  const confirmed = without(known, "isClaimed", "isContested");
   const expiresAt = Math.max(known.expiresAt ?? 0, described.expiresAt ?? 0);
   return { ...confirmed, expiresAt, keyId, lifetimeMs: described.lifetimeMs ?? null };
 }
@@ -206,7 +208,7 @@ function targetOfPem(context: ServiceContext, known: readonly StoredCertificate[
   const host = known.find((one) => one.host?.keyId === keyId)?.host;
   const listed = findKnown(known, described);
   const expiresAt = Math.max(listed?.expiresAt ?? 0, described.expiresAt ?? 0);
-  const { isUnverified: _, ...ofList } = listed ?? described;
+  const ofList = without(listed ?? described, "isUnverified");
   return { ...described, ...(host && { host }), ...ofList, expiresAt };
 }
 
@@ -248,7 +250,7 @@ function revocationChanges(
   return [
     ...replaced.map(deleteChange),
     ...ended.flatMap((one) => revocationRecords(one, "delete")),
-    ...[revoked, ...renewals].flatMap(({ machines: _, ...one }) => revocationRecords({ ...one, revokedAt }, "store")),
+    ...[revoked, ...renewals].flatMap((one) => revocationRecords({ ...without(one, "machines"), revokedAt }, "store")),
   ];
 }
 
