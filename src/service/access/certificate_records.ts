@@ -181,7 +181,7 @@ export function without(
   ...fields: readonly Exclude<keyof StoredCertificate, "serial">[]
 ): StoredCertificate {
   const copy = { ...certificate };
-  for (const field of fields) delete copy[field];
+  for (const field of fields) Reflect.deleteProperty(copy, field);
   return copy;
 }
 
