@@ -159,7 +159,9 @@ test("a stored revocation of a number alone does not count while a member uses t
       await members.read();
       const revoked = new RevokedCertificates(node, call.context.clock, members);
       const isRevoked = (serialNumber: string): boolean =>
-        revoked.check({ certificate: { commonName: "n", organizations: [], serialNumber, issuer: "test", isServer: true } }) !== null;
+        revoked.check({
+          certificate: { commonName: "n", organizations: [], serialNumber, issuer: "test", isServer: true },
+        }) !== null;
       expect(["0A", "0B"].map(isRevoked)).toEqual([false, true]);
     },
     { isManaged: false },
