@@ -58,7 +58,7 @@ test("a job gets the present endpoints of a context that its parent follows", ()
     mkdirSync(join(directory, "proa"));
     writeFileSync(join(directory, "proa/contexts.json"), JSON.stringify({ version: 1, current: "ops", contexts }));
     const following = { ...staging, followsContext: true };
-    const { endpoints: _, ...flags } = staging.flags;
+    const flags = { ...staging.flags, endpoints: undefined };
     const home = { XDG_CONFIG_HOME: directory };
     const jobs = [jobOf(home, following), jobOf({ ...home, PROA_ENDPOINTS: "a:1" }, { ...following, flags })];
     for (const job of jobs) {

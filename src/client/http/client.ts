@@ -203,7 +203,7 @@ export class HttpClient {
     const { clock } = this.platform;
     const startedAt = clock.now();
     const givenUp = new AbortController();
-    const first = Promise.withResolvers<void>();
+    const first: PromiseWithResolvers<void> = Promise.withResolvers();
     const answers: Answer[] = [];
     const all = Promise.all(
       endpoints.map(async (endpoint) => {
@@ -314,7 +314,7 @@ export class HttpClient {
     const limitMs = Math.min(probeAttemptMs, this.remainingMs() / 4);
     const { clock } = this.platform;
     const startedAt = clock.now();
-    const majority = Promise.withResolvers<void>();
+    const majority: PromiseWithResolvers<void> = Promise.withResolvers();
     const pending = new Set(endpoints);
     const probes = endpoints.map(async (endpoint) => {
       await this.ask(endpoint, requestOf("GET /livez", {}), probeAttemptMs).finally(() => pending.delete(endpoint));

@@ -271,7 +271,7 @@ export class EndpointRouter {
   /** Searches until a node is found, no request waits any more, or every endpoint rejects this client. */
   private async search(firstRoundMs = roundTimeoutMs.first): Promise<void> {
     this.searching = true;
-    const ended = Promise.withResolvers<void>();
+    const ended: PromiseWithResolvers<void> = Promise.withResolvers();
     this.searchEnded = ended.promise;
     const { clock, clusters } = this.options;
     const { failures } = this.discovery;
