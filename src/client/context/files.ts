@@ -113,7 +113,7 @@ class ContextFiles implements ContextStorage {
       this.cached = null; // an inode number can be reused within one tick of the clock
       const present = this.read();
       const change = present && decide(present);
-      return change && present?.paths ? { ...change, paths: present.paths } : null;
+      return change && present.paths ? { ...change, paths: present.paths } : null;
     });
   }
 
