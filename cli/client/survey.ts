@@ -53,14 +53,14 @@ async function withRelayed(client: HttpClient, direct: LocatedSurvey): Promise<L
 /** The part of {@link survey} that finds the nodes to which this client can connect. */
 export async function surveyDirectly(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
   const queried = new Set(endpoints);
-  const early: Reply[] = [];
+  let early: readonly Reply[] = [];
   // A host that is switched off must not use up the time in which the members that no endpoint names are queried.
   const configured = await queryAll(client, endpoints, async (results) => {
     const known = results.flatMap((result) => replyOf(result).report ?? []);
     if (!known.every((one) => known.every((other) => isSameCluster(one, other)))) return false;
     const others = unqueriedMembers(known, queried);
     for (const endpoint of others) queried.add(endpoint);
-    early.push(...(await queryAll(client, others)));
+    early = await queryAll(client, others);
     const all = [...known, ...early.flatMap(({ report }) => report ?? [])];
     return known.length > 0 && client.clusters?.hasMajority === true && unqueriedMembers(all, new Set()).length === 0;
   });
