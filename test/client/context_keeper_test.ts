@@ -111,6 +111,15 @@ describe("a keeper", () => {
       await until("the context has changed", () => keeper.endpoints?.includes(other.endpoint) === false);
     }));
 
+  test("keeps asking by its timer after an announcement of a node without a leader", () =>
+    inVirtualTime(async ({ follower }) => {
+      const { client, keeper } = new Machine([follower.endpoint]).program();
+      using _client = client;
+      const cluster = { cluster_id: follower.node.clusterId };
+      keeper.hear({ digest: "0000abcd", endpoint: follower.endpoint, cluster, hasLeader: false, elapsedMs: 1 });
+      await until("the context lists all members", () => keeper.endpoints?.length === 3);
+    }));
+
   test("hears of a removal by a push, and tells the other processes of the machine", () =>
     inVirtualTime(async ({ cluster, client: admin, world, other }) => {
       const machine = new Machine(cluster.nodes.map(({ endpoint }) => endpoint));

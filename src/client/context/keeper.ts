@@ -144,8 +144,9 @@ export class ContextKeeper implements AnnouncementListener {
     const { clock } = this.options.platform;
     const tick = (): void => {
       if (this.running === null) void this.reload();
+      // First, because an announcement that cannot be handled is tried at every tick, and would prevent every probe.
+      if (this.pending?.hasLeader !== true) this.maybeProbe();
       this.start();
-      this.maybeProbe();
       if (this.listeners.size > 0) this.schedule();
     };
     this.cancelTimer?.();
