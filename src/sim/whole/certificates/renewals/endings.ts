@@ -2,7 +2,6 @@
 import { asProaError, ProaError } from "../../../../lib/errors.ts";
 import { mark } from "../../../../lib/simulation.ts";
 import type { KeyPair } from "../../../../net/tls/issue.ts";
-import { splitPem } from "../../../../net/tls/pem.ts";
 import { between, happens, pick } from "../../../run/random_draws.ts";
 import type { Host } from "../../../world/host.ts";
 import { ContextMachine } from "../context_machine.ts";
@@ -12,23 +11,25 @@ import { planLostLeader } from "../outages.ts";
 import type { Revocation } from "../revocations.ts";
 import type { Forger } from "./forger.ts";
 import type { IssuedKey } from "./issued_keys.ts";
-import { role, type Stage } from "./stage.ts";
+import { longLifetimeMs, role, type Stage } from "./stage.ts";
 
 /** Revokes a key by the number or the file of any of its certificates, while a thief uses and renews another one. */
 export async function revokeKey(stage: Stage, forger: Forger, key: IssuedKey): Promise<void> {
   const { cluster, random, keys } = stage;
   const valid = key.certificates.filter((cert) => keys.expiryOf(cert) > cluster.wallTime() + 2000);
   const stolen = { key: key.key, cert: pick(random, valid.length > 0 ? valid : key.certificates) };
+  const dueAt = keys.expiryOf(stolen.cert) - key.lifetimeMs / 2;
+  if (key.lifetimeMs < longLifetimeMs) await sleepUntil(stage, dueAt);
   const thief = await Thief.begin(stage, stolen, cluster.members);
   const revoked = Promise.withResolvers<null>();
   const late = forger.renewLater(stolen, pick(random, cluster.members), revoked.promise);
   if (happens(random, 0.5)) await forger.reuse(key);
+  // A node can repeat a recent renewal without a write, so only its read keeps it from missing the revocation.
+  await forger.renew(stolen);
 
   const certificate = pick(random, key.certificates);
   const serial = cluster.cryptography.identityOf(certificate)?.serial ?? "";
-  const { ca } = await stage.administrator.insist("show the CA", ({ admin }) => admin.ca());
-  const isVerifiable = cluster.cryptography.hasSigned(splitPem(ca)[0] ?? "", certificate);
-  const request = isVerifiable && happens(random, 0.4) ? { certificate } : { serial };
+  const request = happens(random, 0.4) ? { certificate } : { serial };
   if (certificate !== stolen.cert) mark("renewal: revocation by another certificate of the key");
   if (happens(random, 0.8)) stage.leaveFollowerBehind();
   else {
@@ -96,15 +97,16 @@ export async function removeHost(stage: Stage, forger: Forger, host: Host): Prom
 export async function expireKey(stage: Stage, forger: Forger): Promise<void> {
   const { cluster, random, keys } = stage;
   const [key, file] = await stage.issue({ lifetimeMs: 4000 });
-  const sleepUntil = (time: number): Promise<void> => cluster.sleep(Math.max(0, time + 1 - cluster.wallTime()));
   const expiresAt = keys.expiryOf(key.certificates[0] ?? "");
-  const expiry = sleepUntil(expiresAt);
+  const expiry = sleepUntil(stage, expiresAt);
   const late = cluster.members.map((host) => forger.renewLater(file, host, expiry));
   const job = new ContextMachine(cluster, `job ${cluster.clients.length}`, file, { isWritable: false });
   const client = job.connect();
   const lock = await client.lock(job.name, { ttlMs: 3000, timeoutMs: 1000 }).catch(asProaError);
   const thief = await Thief.begin(stage, file, cluster.members);
-  if (happens(random, 0.5)) await sleepUntil(expiresAt - 1000).then(() => forger.renew(file));
+  await sleepUntil(stage, expiresAt - 1500);
+  await forger.impersonate(key);
+  if (happens(random, 0.5)) await forger.renew(file);
 
   await expiry;
   await Promise.all([thief.end("its certificate has expired"), ...late]);
@@ -114,8 +116,13 @@ export async function expireKey(stage: Stage, forger: Forger): Promise<void> {
     mark("renewal: lock of an expired certificate lost");
   }
   client.close();
-  await sleepUntil(keys.lastExpiryOf(key));
+  await sleepUntil(stage, keys.lastExpiryOf(key));
   await forger.reuse(key);
+}
+
+/** Resolves just after `time`. */
+function sleepUntil({ cluster }: Stage, time: number): Promise<void> {
+  return cluster.sleep(Math.max(0, time + 1 - cluster.wallTime()));
 }
 
 function ignore(code: ProaError["code"]): (error: unknown) => void {

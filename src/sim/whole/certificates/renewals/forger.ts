@@ -38,6 +38,8 @@ interface Credentials {
 
 const timeoutMs = 1000;
 const hourMs = 3_600_000;
+/** A certificate with this little time left is due for renewal under every lifetime of a run. */
+const briefMs = 1900;
 
 export class Forger {
   private readonly machine: ClientMachine;
@@ -67,8 +69,8 @@ export class Forger {
     });
     const forgeries = [
       { key, cert },
-      await this.forge(key, victim.user, original?.serial),
-      await this.forge(this.hostPair.key, "root"),
+      await this.forge(key, victim.user, { serial: original?.serial, remainingMs: briefMs }),
+      await this.forge(this.hostPair.key, "root", { remainingMs: briefMs }),
       this.hostPair,
     ];
     for (const served of await Promise.all(forgeries.map((pair) => this.renew(pair))))
@@ -76,10 +78,16 @@ export class Forger {
   }
 
   /** Presents new certificates for a key that it has stolen, as its user and as root. */
-  async reuse({ key, user }: IssuedKey): Promise<void> {
-    const forgeries = [await this.forge(key, user), await this.forge(key, "root")];
-    for (const served of await Promise.all(forgeries.map((pair) => this.renew(pair))))
-      if (served) mark("renewal: denied to a stolen key");
+  async reuse(stolen: IssuedKey): Promise<void> {
+    const { key, user } = stolen;
+    const forgeries = [await this.forge(key, user, { remainingMs: briefMs }), await this.forge(key, user)];
+    await Promise.all([...forgeries.map((pair) => this.renew(pair)), this.impersonate(stolen)]);
+  }
+
+  /** Presents a certificate of root for the key of another user. */
+  async impersonate({ key }: IssuedKey): Promise<void> {
+    if (await this.renew(await this.forge(key, "root", { remainingMs: briefMs })))
+      mark("renewal: denied to a stolen key");
   }
 
   /** Asks every member for a successor. Resolves to whether one of them has served the request without giving one. */
@@ -105,7 +113,7 @@ export class Forger {
       })
       .catch(() => null);
     await delay;
-    const sentAt = cluster.wallTime();
+    const sentAt = cluster.timeline.now;
     resume();
     cluster.timeline.after(timeoutMs, () => abort.abort());
     const response = await pending;
@@ -165,10 +173,13 @@ export class Forger {
     check(isHarmless, "K4", () => `${text()} to ${credentials.name}`);
   }
 
-  /** A certificate that is past half of its lifetime, and that lasts for the rest of the run. */
-  private async forge(key: string, commonName: string, serial?: string): Promise<KeyPair> {
+  private async forge(
+    key: string,
+    commonName: string,
+    { serial, remainingMs = 2 * hourMs }: { readonly serial?: string | undefined; readonly remainingMs?: number } = {},
+  ): Promise<KeyPair> {
     const { cryptography } = this.cluster;
-    const validity = validFor(3 * hourMs, new Date(this.cluster.wallTime() - 2 * hourMs));
+    const validity = validFor(hourMs + remainingMs, new Date(this.cluster.wallTime() - hourMs));
     const request = { kind: "client", subject: { commonName }, validity, serial } as const;
     return { key, cert: await cryptography.signPublicKey(this.disk.ca, cryptography.publicKeyOf(key), request) };
   }

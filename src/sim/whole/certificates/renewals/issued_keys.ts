@@ -8,6 +8,7 @@ import { mark } from "../../../../lib/simulation.ts";
 import { splitPem } from "../../../../net/tls/pem.ts";
 import type { Platform } from "../../../../runtime/platform.ts";
 import { check } from "../../../run/violation.ts";
+import { wallEpochMs } from "../../world/platform.ts";
 import type { ManagedCluster } from "../managed_cluster.ts";
 
 /** A key for which the cluster has issued a certificate. */
@@ -22,6 +23,7 @@ export interface IssuedKey {
 
 /** An acknowledged revocation or removal. */
 interface End {
+  /** On the timeline, which also orders the events of one millisecond. */
   readonly at: number;
   /** Completes "although …". */
   readonly reason: string;
@@ -63,7 +65,7 @@ export class IssuedKeys {
   }
 
   end(key: IssuedKey, reason: string): void {
-    if (this.isListed(key)) this.history.set(key, { at: this.cluster.wallTime(), reason });
+    if (this.isListed(key)) this.history.set(key, { at: this.cluster.timeline.now, reason });
   }
 
   /** What a backup knows that is saved now. */
@@ -95,7 +97,7 @@ export class IssuedKeys {
     const { cluster } = this;
     const fetchContext: Platform["fetch"] = async (url, request) => {
       const [presented = ""] = splitPem(request.tls?.cert ?? "");
-      const sentAt = cluster.wallTime();
+      const sentAt = cluster.timeline.now;
       const key = this.all.find(({ certificates }) => certificates.includes(presented));
       const renewal = key && { key, expiresAt: this.expiryOf(presented) + key.lifetimeMs };
       if (renewal !== undefined) this.possible.add(renewal);
@@ -113,7 +115,7 @@ export class IssuedKeys {
     };
   }
 
-  /** `sentAt` is a time before the node can have received the request. */
+  /** `sentAt` is a point of the timeline before the node can have received the request. */
   onResponse(presented: string, sentAt: number, { certificate }: Json<"clientContext">): void {
     const [successor] = splitPem(certificate ?? "");
     try {
@@ -136,9 +138,10 @@ export class IssuedKeys {
     check(name === key.user, "K1", although(`the key belongs to ${key.user}`));
     check(key.isRenewable, "K1", although("it is not renewable"));
     const end = this.history.get(key) ?? null;
-    check(end === null || end.at >= sentAt, "K1", although(end?.reason ?? ""));
-    check(this.expiryOf(presented) >= sentAt, "K1", although("it has expired"));
-    check(this.lastExpiryOf(key) >= sentAt, "K1", although("every genuine certificate of the key has expired"));
+    check(end === null || end.at > sentAt, "K1", although(end?.reason ?? ""));
+    const wallTime = wallEpochMs + Math.floor(sentAt);
+    check(this.expiryOf(presented) >= wallTime, "K1", although("it has expired"));
+    check(this.lastExpiryOf(key) >= wallTime, "K1", although("every genuine certificate of the key has expired"));
 
     const isSame = cryptography.detailsOf(successor).name === key.user && cryptography.keyIdOf(successor) === keyId;
     check(isSame, "K2", () => `the successor of ${subject} has another user or key`);
