@@ -11,10 +11,10 @@ import { planLostLeader } from "../outages.ts";
 import type { Revocation } from "../revocations.ts";
 import type { Forger } from "./forger.ts";
 import type { IssuedKey } from "./issued_keys.ts";
-import { longLifetimeMs, role, type Stage } from "./stage.ts";
+import { longLifetimeMs, role, type RenewalStage } from "./stage.ts";
 
 /** Revokes a key by the number or the file of any of its certificates, while a thief uses and renews another one. */
-export async function revokeKey(stage: Stage, forger: Forger, key: IssuedKey): Promise<void> {
+export async function revokeKey(stage: RenewalStage, forger: Forger, key: IssuedKey): Promise<void> {
   const { cluster, random, keys } = stage;
   const valid = key.certificates.filter((cert) => keys.expiryOf(cert) > cluster.wallTime() + 2000);
   const stolen = { key: key.key, cert: pick(random, valid.length > 0 ? valid : key.certificates) };
@@ -51,7 +51,7 @@ export async function revokeKey(stage: Stage, forger: Forger, key: IssuedKey): P
 }
 
 /** Removes a user, and adds a new user of that name. */
-export async function removeUser(stage: Stage, forger: Forger, key: IssuedKey): Promise<void> {
+export async function removeUser(stage: RenewalStage, forger: Forger, key: IssuedKey): Promise<void> {
   const { cluster, keys, administrator } = stage;
   const { user } = key;
   const stolen = { key: key.key, cert: key.certificates.at(-1) ?? "" };
@@ -74,7 +74,7 @@ export async function removeUser(stage: Stage, forger: Forger, key: IssuedKey): 
   mark("renewal: name of a removed user reused");
 }
 
-export async function addUser({ administrator }: Stage, name: string): Promise<void> {
+export async function addUser({ administrator }: RenewalStage, name: string): Promise<void> {
   await administrator.insist(`add ${name}`, async ({ admin }) => {
     const { users } = await admin.users();
     if (!users.some((user) => user.name === name)) await admin.addUser({ name, password: null, roles: [role] });
@@ -82,7 +82,7 @@ export async function addUser({ administrator }: Stage, name: string): Promise<v
 }
 
 /** Removes a member, whose certificate of root a thief has copied. */
-export async function removeHost(stage: Stage, forger: Forger, host: Host): Promise<void> {
+export async function removeHost(stage: RenewalStage, forger: Forger, host: Host): Promise<void> {
   const { cluster } = stage;
   const stolen = materialIn(cluster.pkiOf(host), "root");
   const others = cluster.members.filter((one) => one !== host);
@@ -94,7 +94,7 @@ export async function removeHost(stage: Stage, forger: Forger, host: Host): Prom
 }
 
 /** Lets a certificate expire while it has open streams and holds a lock. Its key may have a later certificate. */
-export async function expireKey(stage: Stage, forger: Forger): Promise<void> {
+export async function expireKey(stage: RenewalStage, forger: Forger): Promise<void> {
   const { cluster, random, keys } = stage;
   const [key, file] = await stage.issue({ lifetimeMs: 4000 });
   const expiresAt = keys.expiryOf(key.certificates[0] ?? "");
@@ -121,7 +121,7 @@ export async function expireKey(stage: Stage, forger: Forger): Promise<void> {
 }
 
 /** Resolves just after `time`. */
-function sleepUntil({ cluster }: Stage, time: number): Promise<void> {
+function sleepUntil({ cluster }: RenewalStage, time: number): Promise<void> {
   return cluster.sleep(Math.max(0, time + 1 - cluster.wallTime()));
 }
 
@@ -137,7 +137,7 @@ class Thief {
   private revocation: Revocation | undefined;
 
   private constructor(
-    private readonly stage: Stage,
+    private readonly stage: RenewalStage,
     pair: KeyPair,
     hosts: readonly Host[],
   ) {
@@ -145,7 +145,7 @@ class Thief {
     this.intruders = hosts.map((host) => new Intruder(stage.cluster, credentials, host));
   }
 
-  static async begin(stage: Stage, pair: KeyPair, hosts: readonly Host[]): Promise<Thief> {
+  static async begin(stage: RenewalStage, pair: KeyPair, hosts: readonly Host[]): Promise<Thief> {
     const thief = new Thief(stage, pair, hosts);
     for (const intruder of thief.intruders) intruder.openStreams();
     await stage.write();

@@ -19,9 +19,9 @@ import type { Forger } from "./forger.ts";
 import type { IssuedKey } from "./issued_keys.ts";
 import { restoreCluster } from "./restore.ts";
 import { rotate } from "./rotation.ts";
-import { longLifetimeMs, role, Stage, users } from "./stage.ts";
+import { longLifetimeMs, role, RenewalStage, users } from "./stage.ts";
 
-type Step = (stage: Stage, forger: Forger) => Promise<void>;
+type Step = (stage: RenewalStage, forger: Forger) => Promise<void>;
 
 /** Three members and a spare. The fault "rotations" covers the other spaces. */
 export class RenewalCluster extends ManagedCluster {
@@ -43,7 +43,7 @@ const steps: Readonly<Record<string, Step>> = {
 };
 
 export async function runRenewals(cluster: RenewalCluster): Promise<void> {
-  const stage = new Stage(cluster);
+  const stage = new RenewalStage(cluster);
   const { random, fleet, keys } = stage;
   await setUp(stage);
   const drawn = shuffled(random, Object.entries(steps)).slice(0, 4);
@@ -69,7 +69,7 @@ export async function runRenewals(cluster: RenewalCluster): Promise<void> {
   check(items.length === 0, "K3", () => `certificates that had ended have written ${items.length} keys`);
 }
 
-async function setUp(stage: Stage): Promise<void> {
+async function setUp(stage: RenewalStage): Promise<void> {
   const { cluster, administrator } = stage;
   await administrator.initialize();
   for (const host of cluster.machines.slice(1, -1)) await administrator.addHost(host);
@@ -80,7 +80,7 @@ async function setUp(stage: Stage): Promise<void> {
 }
 
 /** Keeps one lasting and one short key in use, each on several machines. Sometimes it adds a key that is never renewed. */
-async function replenish(stage: Stage): Promise<void> {
+async function replenish(stage: RenewalStage): Promise<void> {
   const { random, fleet } = stage;
   for (const isLasting of [true, false]) {
     const renewed = fleet.workers.filter(({ key, machine }) => key.isRenewable && machine.isWritable);
@@ -93,13 +93,13 @@ async function replenish(stage: Stage): Promise<void> {
 }
 
 /** Usually a key that has been renewed. */
-function keyInUse({ random, fleet, keys }: Stage): IssuedKey {
+function keyInUse({ random, fleet, keys }: RenewalStage): IssuedKey {
   const used = fleet.workers.map(({ key }) => key).filter((key) => keys.isListed(key));
   const renewed = used.filter(({ certificates }) => certificates.length > 1);
   return pick(random, [renewed, used, keys.all].find(({ length }) => length > 0) ?? []);
 }
 
-async function injectFaults({ cluster, fleet }: Stage): Promise<void> {
+async function injectFaults({ cluster, fleet }: RenewalStage): Promise<void> {
   const { plan } = cluster;
   const faults = wholeFaults(() => undefined);
   const endFaults = startFaults(cluster, plan, faults);
@@ -110,7 +110,7 @@ async function injectFaults({ cluster, fleet }: Stage): Promise<void> {
   cluster.network.conditions = healthyConditions(plan.delayMs);
 }
 
-async function replaceHost(stage: Stage, forger: Forger): Promise<void> {
+async function replaceHost(stage: RenewalStage, forger: Forger): Promise<void> {
   const { cluster } = stage;
   const leaving = pick(stage.random, cluster.members);
   await stage.administrator.addHost(cluster.host(cluster.machines.length));
@@ -118,7 +118,7 @@ async function replaceHost(stage: Stage, forger: Forger): Promise<void> {
 }
 
 /** The restore forgets one key and one revocation, and keeps an earlier revocation. */
-async function restoreBackup(stage: Stage, forger: Forger): Promise<void> {
+async function restoreBackup(stage: RenewalStage, forger: Forger): Promise<void> {
   const { cluster, random, keys, fleet } = stage;
   const revoked = happens(random, 0.5) ? keyInUse(stage) : null;
   if (revoked !== null) await revokeKey(stage, forger, revoked);

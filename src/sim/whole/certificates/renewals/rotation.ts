@@ -5,13 +5,13 @@ import { check } from "../../../run/violation.ts";
 import { revokeKey } from "./endings.ts";
 import type { Worker } from "./fleet.ts";
 import type { Forger } from "./forger.ts";
-import { longLifetimeMs, type Stage, users } from "./stage.ts";
+import { longLifetimeMs, type RenewalStage, users } from "./stage.ts";
 
 /** Longer than the cluster waits after the last renewal, so that an early end finds a client that has not renewed. */
 const disturbanceMs = 7000;
 
 /** `forger` must have the present CA. Without `overlapMs`, the rotation waits for the clients. */
-export async function rotate(stage: Stage, forger: Forger, overlapMs?: number): Promise<void> {
+export async function rotate(stage: RenewalStage, forger: Forger, overlapMs?: number): Promise<void> {
   const { cluster, random, fleet, keys, administrator, revocations } = stage;
   const { cert: ca } = await administrator.readCaFromBackup();
   if (happens(random, 0.7)) await stage.startUnrenewedKey(longLifetimeMs);
@@ -53,7 +53,7 @@ export async function rotate(stage: Stage, forger: Forger, overlapMs?: number): 
 }
 
 /** The forger has presented the certificate of a host, so it counts as the machine of a copy, which nothing renews. */
-async function revokeHostCopies({ administrator }: Stage): Promise<void> {
+async function revokeHostCopies({ administrator }: RenewalStage): Promise<void> {
   await administrator.insist("revoke the copies of a host's certificate", async ({ admin }) => {
     const { held_by: holders = [] } = await admin.ca();
     for (const { name, serial } of holders) if (name === "root") await admin.revokeCertificate({ serial });
@@ -61,7 +61,7 @@ async function revokeHostCopies({ administrator }: Stage): Promise<void> {
 }
 
 /** A lasting key holds the rotation up if no client renews it, so the operator revokes the key after a while. */
-async function revokeAbandonedKeys(stage: Stage, forger: Forger, ca: string): Promise<void> {
+async function revokeAbandonedKeys(stage: RenewalStage, forger: Forger, ca: string): Promise<void> {
   const { cluster, keys, fleet } = stage;
   const abandoned = keys.live.filter((key) => {
     const isRenewed = key.isRenewable && fleet.workers.some((one) => one.key === key && one.machine.isWritable);
@@ -74,7 +74,7 @@ async function revokeAbandonedKeys(stage: Stage, forger: Forger, ca: string): Pr
   mark("renewal: revocation releases the old CA");
 }
 
-function holdersText({ fleet }: Stage, ca: string): string {
+function holdersText({ fleet }: RenewalStage, ca: string): string {
   const names = fleet.dependingOn(ca).map(({ machine }) => machine.name);
   return names.length === 0 ? "no running client" : names.join(", ");
 }

@@ -23,7 +23,7 @@ export const longLifetimeMs = 3_600_000;
 /** The limit for the record of a key on three machines, which is also that of a revocation. */
 const recordLengthMax = 1000;
 
-export class Stage {
+export class RenewalStage {
   readonly random: Random;
   readonly keys: IssuedKeys;
   readonly fleet: Fleet;
