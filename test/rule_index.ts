@@ -398,7 +398,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
       "test/long/sim/whole_seeds_test.ts",
       ["test/service/certificate_renewal_test.ts", "does not change whose certificate is renewed"],
     ],
-    mutants: ["renewing clients: a successor lasts as long as the presented certificate"],
+    mutants: ["renewing clients: a successor lasts longer than its predecessor"],
   },
   K3: {
     tests: ["test/long/sim/whole_seeds_test.ts", "test/long/sim/unattended_clients_test.ts"],
@@ -410,7 +410,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   },
   K4: {
     tests: ["test/long/sim/whole_seeds_test.ts", ["test/server/rotation_guard_test.ts", "lose every route of root"]],
-    mutants: ["renewing clients: a rotation has no guard"],
+    mutants: ["renewing clients: a forger uses the routes of root during a rotation"],
   },
   K5: {
     tests: [

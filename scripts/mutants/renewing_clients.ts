@@ -36,10 +36,10 @@ export const renewingClientMutants: readonly Mutant[] = [
     find: "await catchUp(call);",
     replace: "",
   }),
-  renewalMutant("a successor lasts as long as the presented certificate", {
+  renewalMutant("a successor lasts longer than its predecessor", {
     file: context,
     find: "signedAt, lifetimeMs, firstSerial });",
-    replace: "signedAt, lifetimeMs: Math.max(lifetimeMs, request.certificate.expiresAt - signedAt), firstSerial });",
+    replace: "signedAt, lifetimeMs: lifetimeMs + 1000, firstSerial });",
   }),
   renewalMutant("a revocation spares the other certificates of the key", {
     file: "src/service/access/revoked_certificates.ts",
@@ -48,18 +48,18 @@ export const renewingClientMutants: readonly Mutant[] = [
   }),
   renewalMutant("an open connection outlasts its certificate", {
     file: "src/service/access/expired_certificates.ts",
-    find: "const hasExpired = now > expiresAt;",
-    replace: "const hasExpired = false;",
+    find: "if (this.exempt.has(certificate)) return null;",
+    replace: "if (now > 0) return null;",
   }),
   renewalMutant("a new user gets the certificates of a removed one", {
     file: "src/store/removed_users.ts",
     find: "  const listed = records.list(issuedRecordPrefix)",
     replace: "  if (name !== '') return records;\n  const listed = records.list(issuedRecordPrefix)",
   }),
-  renewalMutant("a rotation has no guard", {
-    file: "src/service/join/join_records.ts",
-    find: "return record === null ? null : (JSON.parse(record.value) as Guard);",
-    replace: "return null;",
+  renewalMutant("a forger uses the routes of root during a rotation", {
+    file: "src/service/access/access.ts",
+    find: 'need === "root" ? this.guard',
+    replace: "false ? this.guard",
   }),
   renewalMutant("a renewal counts before its machine has saved it", {
     file: renewal,
