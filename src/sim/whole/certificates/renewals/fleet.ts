@@ -1,4 +1,5 @@
 /** The clients that use issued keys through their contexts, and that no operator touches (rules K5 and K6). */
+import type { Client } from "../../../../client/client.ts";
 import { asProaError, ProaError } from "../../../../lib/errors.ts";
 import type { Random } from "../../../../lib/random.ts";
 import { mark } from "../../../../lib/simulation.ts";
@@ -114,7 +115,7 @@ export class Fleet {
     const { machine } = worker;
     const { random } = machine;
     const isProgram = happens(random, 0.4);
-    let client = null;
+    let client: Client | null = null;
     for (; this.running.has(worker); await cluster.sleep(between(random, 500, 2500))) {
       if (this.hasExpired(worker)) break;
       if (worker.isSwitchedOff) {
@@ -123,7 +124,7 @@ export class Fleet {
         continue;
       }
       const startedAt = cluster.wallTime();
-      const call = isProgram
+      const call: Promise<unknown> = isProgram
         ? (client ??= machine.connect()).get(dataKey)
         : machine.command((http) => http.read({ method: "GET", path: `/v1/kv/${dataKey}`, operationName: "get" }));
       const result = await call.catch(asProaError);

@@ -100,10 +100,10 @@ export class Forger {
   /** Opens a connection while the certificate is valid, and asks for a successor only once `delay` has resolved. */
   async renewLater(pair: KeyPair, host: Host, delay: Promise<unknown>): Promise<void> {
     const { cluster } = this;
-    const { platform, pause } = cluster.newClient(`late request ${cluster.clients.length}`);
+    const machine = cluster.newClient(`late request ${cluster.clients.length}`);
     const abort = new AbortController();
-    const resume = pause();
-    const pending = platform
+    const resume = machine.pause();
+    const pending = machine.platform
       .fetch(`http://${serverOf(host.id).service}/v1/context`, {
         method: "POST",
         headers: { "content-type": "application/json" },

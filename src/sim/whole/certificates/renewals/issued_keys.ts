@@ -111,7 +111,8 @@ export class IssuedKeys {
     };
     return {
       ...platform,
-      fetch: (url, request) => (url.endsWith("/v1/context") ? fetchContext : platform.fetch)(url, request),
+      fetch: (url, request) =>
+        url.endsWith("/v1/context") ? fetchContext(url, request) : platform.fetch(url, request),
     };
   }
 

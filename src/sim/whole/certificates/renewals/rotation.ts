@@ -69,7 +69,9 @@ async function revokeAbandonedKeys(stage: RenewalStage, forger: Forger, ca: stri
     return key.lifetimeMs === longLifetimeMs && hasCa && !isRenewed;
   });
   if (abandoned.length === 0) return;
-  await cluster.sleep(disturbanceMs + 2000);
+  // For a while, only these keys keep the old CA alive.
+  await cluster.until(() => fleet.dependingOn(ca).every(({ key, machine }) => !key.isRenewable || !machine.isWritable));
+  await cluster.sleep(disturbanceMs);
   for (const key of abandoned) await revokeKey(stage, forger, key);
   mark("renewal: revocation releases the old CA");
 }

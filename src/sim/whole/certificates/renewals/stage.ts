@@ -63,7 +63,7 @@ export class RenewalStage {
 
   /** The key is not renewable, or its only machine cannot write its context. */
   async startUnrenewedKey(lifetimeMs: number): Promise<void> {
-    const isRenewable = happens(this.random, 0.4);
+    const isRenewable = happens(this.random, 0.6);
     const [key, file] = await this.issue({ isRenewable, lifetimeMs });
     this.fleet.start(key, file, { isWritable: !isRenewable });
   }
