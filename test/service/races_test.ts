@@ -78,7 +78,7 @@ test("a deposed leader does not forward a write whose token has ended", () =>
     cluster.pause(leader.id);
     await cluster.isolate(leader.id);
     const { context } = (await cluster.agreedLeader([follower.id, other.id])).service;
-    await endAccessTokens({ context, caller: ownCaller, deadline: context.clock.now() + 1000 });
+    await endAccessTokens({ context, caller: ownCaller, deadline: context.clock.now() + 1000 }, []);
     cluster.resume(leader.id);
     // The second entry is replaced by the one that ends the token.
     const puts = [put(), world.sleep(10).then(put)];
@@ -96,7 +96,7 @@ test("a forwarded operation with a password survives a new token secret", () =>
       const body = JSON.stringify({ revision: (await session.library.put("k", "v")).revision });
       const compaction = session.http(follower, { method: "POST", path: "/v1/compact", body });
       await world.sleep(delayMs);
-      await endAccessTokens({ context, caller: ownCaller, deadline: context.clock.now() + 1000 });
+      await endAccessTokens({ context, caller: ownCaller, deadline: context.clock.now() + 1000 }, []);
       expect((await compaction).status).toBe(200);
     }
   }));
@@ -124,7 +124,7 @@ test("a deposed leader does not tell an ended token what is compacted", () =>
     cluster.pause(leader.id);
     await cluster.isolate(leader.id);
     const { context } = (await cluster.agreedLeader([follower.id, other.id])).service;
-    await endAccessTokens({ context, caller: ownCaller, deadline: context.clock.now() + 1000 });
+    await endAccessTokens({ context, caller: ownCaller, deadline: context.clock.now() + 1000 }, []);
     const headers = { authorization: `Bearer ${answer.token}` };
     const compaction = send(leader.url, "POST /v1/compact", { body: '{"revision":2}', headers });
     await world.sleep(20);
