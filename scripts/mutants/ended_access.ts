@@ -7,7 +7,7 @@ const passwords = "src/service/access/own_password.ts";
 
 const inStore = (title: string): Scenario => ({ file: "test/store/removed_users_test.ts", title });
 const inService = (title: string): Scenario => ({ file: "test/service/removal_test.ts", title });
-const afterRemoval = inService("counts (own CA and users: true)");
+const afterRemoval = inService("only a certificate from after a removal counts");
 
 function bug(name: string, scenario: Scenario, file: string, find: string, replace: string): Mutant {
   return { name: `ended access: ${name}`, edits: [{ file, find, replace }], scenario };
