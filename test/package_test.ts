@@ -63,6 +63,7 @@ test("a bundle of the client contains no code of a node, and no packages but ws 
     /^src\/(connect\.ts|(client|lib|wire|api|host|net\/tls)\/)/,
     /^src\/runtime\/(?!.*(sqlite|udp|tcp))/,
     /^src\/demo\/(demo_services|paths)\.ts/, // finds a running demo
+    /^src\/runtime\/(node_sqlite|sqlite_driver)\.ts/, // locks a context through a module of the runtime
   ];
   expect(files).toContain("src/connect.ts");
   expect(files.filter((file) => !allowed.some((pattern) => pattern.test(file)))).toEqual([]);
