@@ -9,7 +9,6 @@ import { withBackup } from "../src/recovery/backup_reader.ts";
 import { issuedIn, revocationOf } from "../src/service/access/certificate_records.ts";
 import { readForwardedCertificates } from "../src/service/access/forwarded_certificates.ts";
 import { isEncryptionDeclined, resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
-import { hasCertificate } from "../src/service/join/ca_adoption.ts";
 import { lineageField, recoveredFromField } from "../src/service/cluster/lineage.ts";
 import { replaceVoterAfterMs } from "../src/service/cluster/spare_setting.ts";
 import { x509Cryptography } from "../src/service/join/cryptography.ts";
@@ -23,6 +22,7 @@ import { packFields } from "../src/wire/msgpack.ts";
 import { decodeQuery } from "../src/wire/query_codec.ts";
 import { hexOf } from "./wire/damage.ts";
 import { MemoryDisk } from "./storage/memory_disk.ts";
+import { hasCertificate } from "../src/service/join/adoption_records.ts";
 
 const recordsWith = (name: string, value: string) => Records.none.after([{ name, value }]) as Records;
 

@@ -37,8 +37,3 @@ function checkedToken(token: string): string {
   if (!/[^\t\x20-\x7e\x80-\xff]/.test(token)) return token;
   throw invalidCall("Cannot use the token: it has a line break, a control character or a character outside Latin-1");
 }
-
-/** The `Authorization` header, or no header for null. */
-export function authorizationHeaders(authorization: string | null): Readonly<Record<string, string>> {
-  return authorization === null ? {} : { authorization };
-}

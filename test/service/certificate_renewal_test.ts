@@ -1,6 +1,6 @@
 /** Which client certificates get a successor, and what renewals cost the cluster. */
 import { expect, test } from "bun:test";
-import { backdateMs, validFor } from "../../src/net/tls/member_certificate.ts";
+import { validFor } from "../../src/net/tls/member_certificate.ts";
 import { issueClientCertificate } from "../../src/service/access/certificate_issue.ts";
 import { otherMachines } from "../../src/lib/rotation_advice.ts";
 import { machinesBytesMax, machinesMax } from "../../src/service/access/certificate_machines.ts";
@@ -16,6 +16,7 @@ import { inheritedCaChange } from "../../src/service/join/inherited_ca.ts";
 import { requireAuthority } from "../../src/service/join/join_records.ts";
 import { rejection } from "../helpers/errors.ts";
 import { lifetimeMs, withOwnCa } from "./renewal_scene.ts";
+import { backdateMs } from "../../src/net/tls/issue_time.ts";
 
 const dueMs = lifetimeMs / 2;
 

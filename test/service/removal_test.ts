@@ -1,12 +1,10 @@
 /** The certificates of removed users and hosts, and the passwords that a certificate cannot set. */
 import { expect, test } from "bun:test";
 import { hostName, hostSubject } from "../../src/net/tls/host_subject.ts";
-import { datedSerial, earliestIssueOf } from "../../src/net/tls/issue_time.ts";
-import { backdateMs } from "../../src/net/tls/member_certificate.ts";
+import { datedSerial, earliestIssueOf, backdateMs } from "../../src/net/tls/issue_time.ts";
 import { initializeCluster } from "../../src/server/managed/initialize.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { Caller, credentialsOf } from "../../src/service/access/caller.ts";
-import { holderText } from "../../src/service/access/certificate_holder.ts";
 import { storeListed } from "../../src/service/access/certificate_list.ts";
 import { revokedIn, storeChange } from "../../src/service/access/certificate_records.ts";
 import { addCertificate } from "../../src/service/access/certificates.ts";
@@ -20,6 +18,7 @@ import { rejection } from "../helpers/errors.ts";
 import { clusterId } from "../store/groups/cluster.ts";
 import { encoded, PolicyCluster, put, rules, type Submitted } from "./policy_cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
+import { holderText } from "../../src/service/access/forwarded_certificates.ts";
 
 const secret = new Uint8Array(0);
 const [add, remove] = [

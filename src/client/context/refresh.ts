@@ -6,7 +6,7 @@ import { isSameCluster } from "../../lib/connected_command.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { unpin } from "../../lib/pinned_endpoint.ts";
-import { backdateMs, expiryWarningMs } from "../../net/tls/member_certificate.ts";
+import { expiryWarningMs } from "../../net/tls/member_certificate.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { clusterReportIn } from "../cluster_choice.ts";
@@ -18,6 +18,7 @@ import { addressIn, endpointsFor, resemblesMember } from "./members.ts";
 import { type Responder, type Source, sourceAmong } from "./source.ts";
 import { checksumOf, type ContextState, type Expiry, isDigest, shortHash } from "./state.ts";
 import type { CertificateFacts, ContextChange, ContextStorage, StoredContext } from "./storage.ts";
+import { backdateMs } from "../../net/tls/issue_time.ts";
 
 export interface RefreshOptions {
   readonly storage: Pick<ContextStorage, "inspect">;

@@ -1,7 +1,6 @@
 /** Sends one HTTP request to one endpoint and returns the outcome as a value. Never retries. */
 import { ProaError } from "../../lib/errors.ts";
 import { onAbort } from "../../lib/signals.ts";
-import { authorizationHeaders } from "../credentials.ts";
 import { plainHttp, type Security } from "../security.ts";
 import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "../../runtime/fetch_failure.ts";
 import { type Platform, systemPlatform } from "../../runtime/platform.ts";
@@ -234,4 +233,9 @@ export function endpointFailureOf({
   return rejection === undefined
     ? { cause, reason, isDown: sent === "no", isTimeout: cause === "timeout" }
     : { cause, reason, rejection, isPermanent: true };
+}
+
+/** The `Authorization` header, or no header for null. */
+export function authorizationHeaders(authorization: string | null): Readonly<Record<string, string>> {
+  return authorization === null ? {} : { authorization };
 }

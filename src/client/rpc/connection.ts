@@ -5,7 +5,6 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { type AttemptCause, CorruptError, ProaError } from "../../lib/errors.ts";
-import { authorizationHeaders } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import {
   BundleWriter,
@@ -17,7 +16,7 @@ import {
 } from "../../wire/mod.ts";
 import { pathInSpace } from "../../api/space_path.ts";
 import { plainHttp, type Security } from "../security.ts";
-import { probe } from "../http/exchange.ts";
+import { probe, authorizationHeaders } from "../http/exchange.ts";
 import { transientCodes } from "../call_errors.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import type { Failure } from "../retry.ts";

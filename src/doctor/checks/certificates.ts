@@ -1,12 +1,13 @@
 /** Certificates that expire soon: those of the nodes, of the doctor itself and of other clients. Also unfinished CA rotations. */
 import type { Examination } from "../examination.ts";
 import type { Finding, Severity } from "../finding.ts";
-import { backdateMs, expiryWarningMs, isMemberName, isOverdue } from "../../net/tls/member_certificate.ts";
+import { expiryWarningMs, isMemberName, isOverdue } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
 import { listText, nodesText } from "../../lib/phrases.ts";
 import { forShell, optionWords, quoteAlways } from "../../lib/shell_quote.ts";
 import { holderRemedy, holderText, namedHoldersMax, rotationCommand } from "../../lib/rotation_advice.ts";
 import { type Hint, proa } from "../../lib/errors.ts";
+import { backdateMs } from "../../net/tls/issue_time.ts";
 
 const searchLog = forShell({ posix: "grep 'cannot renew'", windows: 'findstr /c:"cannot renew"' });
 

@@ -2,7 +2,6 @@
  * The time at which a certificate was issued. Its validity does not show that time, because certificates are backdated and
  * count in seconds. proa therefore ends its serial numbers with the time, in milliseconds since 1970.
  */
-import { backdateMs } from "./member_certificate.ts";
 
 export interface DatedCertificate {
   /** Hexadecimal. */
@@ -11,6 +10,8 @@ export interface DatedCertificate {
   readonly validFrom: number;
 }
 
+/** Certificates are backdated, so that a host whose clock is behind accepts them. */
+export const backdateMs = 3_600_000;
 const serialBytes = 16;
 const timeBytes = 6;
 /** The time between the choice of a validity and the signature. Milliseconds. */

@@ -1,12 +1,11 @@
 /** The content of the certificates that a cluster's own CA issues to its members. */
 import type { ClientCertificate } from "../http/client_connection.ts";
 import type { Subject, Validity } from "./issue.ts";
+import { backdateMs } from "./issue_time.ts";
 
 export const certificateLifetimeMsDefault = 365 * 86_400_000;
 /** Leaves enough time to issue new certificates and distribute them to all machines. */
 export const expiryWarningMs = 30 * 86_400_000;
-/** Certificates are backdated, so that a host whose clock is behind accepts them. */
-export const backdateMs = 3_600_000;
 /** User names cannot contain a colon, so a member's certificate never authenticates a user. */
 const namePrefix = "node:";
 

@@ -7,9 +7,9 @@ import type { Node } from "../../store/groups/mod.ts";
 import { authorityIn, caRecord } from "../../service/join/join_records.ts";
 import { noCertificate } from "../../service/access/tls.ts";
 import { type CaFiles, CaTrust, removalReason } from "../../service/access/ca_trust.ts";
-import { hasCertificate } from "../../service/join/ca_adoption.ts";
 import type { Cryptography } from "../../service/join/cryptography.ts";
 import { clientRejected, newCertificateHint } from "../../service/access/access_errors.ts";
+import { hasCertificate } from "../../service/join/adoption_records.ts";
 
 export class CertificatePolicy {
   readonly trust: CaTrust;

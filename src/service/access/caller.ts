@@ -23,6 +23,9 @@ export interface Credentials {
   readonly login?: Login;
 }
 
+export type PresentedCertificates = Pick<Credentials, "certificate" | "forwarded"> &
+  Partial<Pick<Credentials, "commonName">>;
+
 export interface Login {
   readonly name: string;
   readonly password: string;

@@ -3,7 +3,6 @@
  * nothing. The argument is in docs/internals/design.md#renewal-of-client-certificates.
  */
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
-import { backdateMs } from "../../net/tls/member_certificate.ts";
 import { isDrawnSerial } from "../../net/tls/serial_number.ts";
 import { featureLevels } from "../../wire/mod.ts";
 import type { ServiceContext } from "../context.ts";
@@ -18,6 +17,7 @@ import {
   type StoredCertificate,
 } from "./certificate_records.ts";
 import { ownCasOf, signerOf } from "./own_cas.ts";
+import { backdateMs } from "../../net/tls/issue_time.ts";
 
 /** What a client's request leads to, under the applied records. */
 export type RenewalStep =

@@ -2,7 +2,7 @@
 import type { Json } from "../../api/types.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
-import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
+import { expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { firstSerialOf, parseSerial, renewedSerial } from "../../net/tls/serial_number.ts";
 import { removalOf } from "../../store/groups/mod.ts";
 import { readResult, type RecordChange } from "../../wire/mod.ts";
@@ -39,6 +39,7 @@ import { canVouch } from "./certificate_vouching.ts";
 import { rejectIfOlderThanRemoval } from "./listing_after_removal.ts";
 import { certificateIdsOf } from "./revoked_certificates.ts";
 import { rotationCommand } from "../../lib/rotation_advice.ts";
+import { backdateMs } from "../../net/tls/issue_time.ts";
 
 type Certificate = Json<"clientCertificate">;
 

@@ -7,9 +7,10 @@ import { hostName } from "../../net/tls/host_subject.ts";
 import { type NodeService, removalOf, removedUserPrefix } from "../../store/groups/mod.ts";
 import { groupZero } from "../group.ts";
 import type { Records } from "../join/join_records.ts";
-import { type CertificateHolder, holdersOf } from "./certificate_holder.ts";
+import { holdersOf } from "./certificate_holder.ts";
 import { issuedIn } from "./certificate_records.ts";
-import type { PresentedCertificates } from "./revoked_certificates.ts";
+import type { CertificateHolder } from "./forwarded_certificates.ts";
+import type { PresentedCertificates } from "./caller.ts";
 
 interface RemovedName {
   /** Infinity if only listed certificates count. */

@@ -8,7 +8,6 @@
  *
  * During a rotation of the CA, `.VOUCHER` follows the ids unless the client is limited. See `rotation_guard.ts`.
  */
-import { type CertificateHolder, parseHolder } from "./certificate_holder.ts";
 
 export interface ForwardedCertificates {
   /** The certificates of the earlier hops, the nearest first. See `certificateId`. */
@@ -21,6 +20,17 @@ export interface ForwardedCertificates {
   readonly voucher: string;
 }
 
+export interface CertificateHolder {
+  /** The name of the user; empty if no user can have the certificate's name. */
+  readonly name: string;
+  /** The certificate was not issued before this time. Milliseconds since 1970. */
+  readonly issuedAt: number;
+  readonly keyId: string;
+  /** The `hostName` in the certificate of root on a host; otherwise empty. */
+  readonly host: string;
+}
+
+const holderPattern = /^~([\w-]{0,171})~(\d{1,15})~([\w-]{0,64})~([\w-]{0,64})$/;
 const idPattern = /^[0-9A-F]{2,128}-[0-9a-f]{1,8}$/;
 /** More than the hops of a request need. A client can send ids too, so the list must be bounded. */
 const idsMax = 16;
@@ -43,4 +53,16 @@ export function readForwardedCertificates(authorization: string | null): Forward
   const items = list.split(",", idsMax);
   const holders = items.flatMap((item) => parseHolder(item) ?? []);
   return { ids: items.filter((id) => idPattern.test(id)), holders, hasToken: signature !== "", voucher };
+}
+
+/** Safe in a header, and without dots and commas. Compatibility (0.7.0): a node ignores it among the ids of certificates. */
+export function holderText({ name, issuedAt, keyId, host }: CertificateHolder): string {
+  return `~${Buffer.from(name).toString("base64url")}~${issuedAt}~${keyId}~${host}`;
+}
+
+/** The inverse of {@link holderText}. Null for any other text. */
+function parseHolder(text: string): CertificateHolder | null {
+  const [match, name = "", issuedAt, keyId = "", host = ""] = holderPattern.exec(text) ?? [];
+  if (match === undefined) return null;
+  return { name: Buffer.from(name, "base64url").toString(), issuedAt: Number(issuedAt), keyId, host };
 }

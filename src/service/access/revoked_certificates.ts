@@ -8,17 +8,14 @@ import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import { groupZero } from "../group.ts";
 import type { Records } from "../join/join_records.ts";
 import { isMemberCertificate } from "./ca_trust.ts";
-import type { Credentials } from "./caller.ts";
-import { holdersOf, holderText } from "./certificate_holder.ts";
+import type { PresentedCertificates } from "./caller.ts";
+import { holdersOf } from "./certificate_holder.ts";
 import { certificateIds, keyOf, revokedIn, revokedRecordPrefix } from "./certificate_records.ts";
 import type { EndedCertificates } from "./ended_certificates.ts";
 import type { ExpiredCertificates } from "./expired_certificates.ts";
-import { writeForwardedCertificates } from "./forwarded_certificates.ts";
+import { writeForwardedCertificates, holderText } from "./forwarded_certificates.ts";
 import type { NodeCertificates } from "./node_certificates.ts";
 import { clientRejected } from "./access_errors.ts";
-
-export type PresentedCertificates = Pick<Credentials, "certificate" | "forwarded"> &
-  Partial<Pick<Credentials, "commonName">>;
 
 /** How often the certificates of the members are read while a revoked number is rejected or exempt. Milliseconds. */
 const probeIntervalMs = { rejected: 1000, exempt: 10_000 };

@@ -10,7 +10,6 @@ import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { parseMemberName } from "../../net/tls/member_certificate.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
-import { hasCertificate } from "../join/ca_adoption.ts";
 import { guardRecord, type Records, requireAuthority } from "../join/join_records.ts";
 import { groupZero } from "../group.ts";
 import type { ServicePlatform } from "../platform.ts";
@@ -19,6 +18,7 @@ import { type CaTrust, isMemberCertificate } from "./ca_trust.ts";
 import type { Credentials } from "./caller.ts";
 import { endTest, lastExpiryOf, recordOf, recordsOfKey } from "./certificate_records.ts";
 import { withVoucher } from "./forwarded_certificates.ts";
+import { hasCertificate } from "../join/adoption_records.ts";
 
 /** What follows from one state of the records. */
 interface GuardState {

@@ -9,15 +9,18 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import type { RecordChange } from "../../wire/mod.ts";
 import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
-import { adoptedRecordPrefix, authorityIn, caRecord, type Records, type Rotation, rotationIn } from "./join_records.ts";
+import { type Rotation, rotationIn } from "./join_records.ts";
+import {
+  adoptionRecord,
+  certificateRecord,
+  hasAdopted,
+  hasCertificate,
+  isRecorded,
+  revisionOfCa,
+} from "./adoption_records.ts";
 
 /** A forced rotation waits this long for all members, so that it does not leave out a running member. */
 const forceDelayMs = 2000;
-
-/** Whether member `id` has recorded that it has a certificate of the CA in `records`. */
-export function hasCertificate(records: Records, id: NodeId): boolean {
-  return isRecorded(records, certificateRecord(id)) || hasAdopted(records, id);
-}
 
 /** Whether a rotation is in progress, and no peer that it waits for still needs a certificate of the old CA. */
 export function isOldCaSuperseded(context: ServiceContext): boolean {
@@ -69,26 +72,4 @@ function dueAt({ endsAt, releasedAt }: Rotation): number {
 
 function membersOf(node: NodeService): readonly NodeId[] {
   return memberIds(node.status(groupZero).members);
-}
-
-function hasAdopted(records: Records, id: NodeId): boolean {
-  return authorityIn(records)?.unknownTo === undefined || isRecorded(records, adoptionRecord(id));
-}
-
-function isRecorded(records: Records, name: string): boolean {
-  return records.get(name)?.value === revisionOfCa(records);
-}
-
-function revisionOfCa(records: Records): string {
-  return String(records.get(caRecord)?.revision ?? 0);
-}
-
-/** The leader waits for this record of each member before it ends the old CA. */
-function adoptionRecord(id: NodeId): string {
-  return `${adoptedRecordPrefix}${id}`;
-}
-
-/** Has the same prefix, so that the leader deletes both records together. */
-function certificateRecord(id: NodeId): string {
-  return `${adoptedRecordPrefix}${id}/certificate`;
 }

@@ -34,12 +34,13 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import { assert } from "../../lib/assert.ts";
 import { invalidRequest, nullIfFailed, ProaError } from "../../lib/errors.ts";
 import type { ServiceContext } from "../context.ts";
-import { hasCertificate, isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt } from "./ca_adoption.ts";
+import { isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt } from "./ca_adoption.ts";
 import { newestSerialOf } from "../access/certificate_json.ts";
 import { isRenewable } from "../access/certificate_records.ts";
 import { hasRenewingClients, type Holder, holdersOf } from "./ca_holders.ts";
 import { rotationNeedsUpgradeError } from "../../api/rotation_level.ts";
 import { isoText } from "../../lib/moment.ts";
+import { hasCertificate } from "./adoption_records.ts";
 
 const action = "rotate the CA";
 /** Keeps the record small. A node that has missed more rotations needs a copy of the CA. */

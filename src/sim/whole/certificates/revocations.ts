@@ -1,7 +1,6 @@
 /** Follows the committed log, and knows which credentials have ended, since when, and for which nodes (U16 to U18, U21). */
 import type { NodeId } from "../../../raft/mod.ts";
 import { revokedIn } from "../../../service/access/certificate_records.ts";
-import { hasCertificate } from "../../../service/join/ca_adoption.ts";
 import { adoptedRecordPrefix, authorityIn, type Rotation, rotationIn } from "../../../service/join/join_records.ts";
 import type { Store } from "../../../store/mod.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
@@ -9,6 +8,7 @@ import { isMajority } from "../../checks/quorums.ts";
 import { check } from "../../run/violation.ts";
 import type { Host } from "../../world/host.ts";
 import type { ManagedCluster } from "./managed_cluster.ts";
+import { hasCertificate } from "../../../service/join/adoption_records.ts";
 
 export interface Revocation {
   readonly invariant: "U16" | "U17" | "U21" | "K3";
