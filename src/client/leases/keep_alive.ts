@@ -122,7 +122,7 @@ export class KeepAlive {
 }
 
 /** Describes the refused certificate or the rejected credential behind a failed renewal, if there is one. */
-function denialIn(error: ProaError): string | undefined {
+export function denialIn(error: ProaError): string | undefined {
   const denial = [error, error.cause].find(
     (each) => each instanceof ProaError && (each.exit === 8 || each.reason === "token_unconfirmed"),
   );

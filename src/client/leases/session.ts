@@ -19,7 +19,7 @@ import { outcomeError, UnknownOutcomeError } from "../outcomes.ts";
 import type { ClientClock, ConnectionState } from "../rpc/router.ts";
 import { isTransient } from "../watch/watch.ts";
 import { withStart } from "../watch/watch_starts.ts";
-import { KeepAlive, type Loss } from "./keep_alive.ts";
+import { denialIn, KeepAlive, type Loss } from "./keep_alive.ts";
 import { grantOperation, leaseQueryOperation, renewOperation, revokeOperation } from "./operations.ts";
 import type { TurnRouter } from "./turn_poll.ts";
 import { LeaseValidity } from "./validity.ts";
@@ -323,7 +323,10 @@ export class LeaseSession {
     if (loss.reason === "key_detached") this.cancelTimer = clock.at(this.validity.expiresAt, () => void this.abandon());
     else open.delete(this);
     const outage = loss.isCertain === true || closing.aborted ? null : router.outageError("renew the lease");
-    const error = this.errorOf({ ...loss, cause: loss.cause ?? outage ?? undefined });
+    // A renewal that still searches for a node has not reported the denials so far.
+    const denial = loss.cause === undefined && outage !== null ? denialIn(outage) : undefined;
+    const problem = denial === undefined ? loss.problem : `${loss.problem} (${denial})`;
+    const error = this.errorOf({ ...loss, problem, cause: loss.cause ?? outage ?? undefined });
     this.loss.abort(error);
     this.end.abort(error);
   }
