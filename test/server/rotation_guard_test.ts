@@ -9,7 +9,7 @@ import { asProaError, type ProaError } from "../../src/lib/errors.ts";
 import type { KeyPair } from "../../src/net/tls/issue.ts";
 import { memberSubject } from "../../src/net/tls/member_certificate.ts";
 import { endSavedRotation } from "../../src/recovery/restored_ca.ts";
-import { guardRecord, requireAuthority } from "../../src/service/join/join_records.ts";
+import { adoptedRecordPrefix, guardRecord, requireAuthority } from "../../src/service/join/join_records.ts";
 import { Administrator } from "../../src/sim/whole/certificates/administrator.ts";
 import { ManagedCluster } from "../../src/sim/whole/certificates/managed_cluster.ts";
 import { materialIn, PeerConnection } from "../../src/sim/whole/certificates/node_tls.ts";
@@ -417,4 +417,13 @@ test("a restore ends the guard with the saved rotation", () =>
     const store = new Store();
     store.amend({ records: scene.leader.node.records.list("join/").map(({ name, value }) => ({ name, value })) });
     expect([endSavedRotation(store), store.records.get(guardRecord)]).toEqual([true, null]);
+  }));
+
+test("a node answers the start of a rotation before it takes a step that could close that connection", () =>
+  withCluster({}, async (scene) => {
+    const adoption = () => scene.leader.node.records.list(`${adoptedRecordPrefix}${scene.leader.id}`);
+    await scene.rotate({ overlap_ms: 0 });
+    expect(adoption()).toEqual([]);
+    await scene.awaitEnd();
+    expect(adoption()).not.toEqual([]);
   }));

@@ -31,7 +31,7 @@ import type { OpenConnections } from "../../net/tls/open_connections.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import type { WatchedFiles } from "../../net/tls/watched_files.ts";
 import type { CaFiles } from "../../service/access/ca_trust.ts";
-import { adoptionChanges, isOldCaSuperseded } from "../../service/join/ca_adoption.ts";
+import { adoptionChanges, isOldCaSuperseded, isAdoptionHeld } from "../../service/join/ca_adoption.ts";
 import { finishRotation } from "../../service/join/ca_rotation.ts";
 import type { Call } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
@@ -186,7 +186,7 @@ export class PkiMaintenance {
         const { node } = call.context;
         await this.followApplied(tls, call.context);
         const { removed, ready } = node.view(0);
-        if (removed || !ready) return removed;
+        if (removed || !ready || isAdoptionHeld(node)) return removed;
         const revision = node.records.get(caRecord)?.revision;
         const isAdoptionDue = adoptionChanges(node, isOldCaSuperseded(call.context)).length > 0;
         if (revision !== undefined && (revision !== followed || isAdoptionDue)) followed = await this.adopt(call, tls);

@@ -22,6 +22,22 @@ import {
 /** A forced rotation waits this long for all members, so that it does not leave out a running member. */
 const forceDelayMs = 2000;
 
+const startsInFlight = new WeakMap<NodeService, number>();
+
+/**
+ * Keeps `node` from adopting a new CA while it has not answered the request that starts the rotation. The rotation cannot
+ * end without this node, and so cannot close the connections of that request.
+ */
+export function holdAdoption(node: NodeService): Disposable {
+  const add = (count: number): void => void startsInFlight.set(node, (startsInFlight.get(node) ?? 0) + count);
+  add(1);
+  return { [Symbol.dispose]: () => add(-1) };
+}
+
+export function isAdoptionHeld(node: NodeService): boolean {
+  return (startsInFlight.get(node) ?? 0) > 0;
+}
+
 /** Whether a rotation is in progress, and no peer that it waits for still needs a certificate of the old CA. */
 export function isOldCaSuperseded(context: ServiceContext): boolean {
   const { node } = context;

@@ -32,9 +32,9 @@ import { ownCaller } from "../access/access.ts";
 import { endAccessTokens } from "../access/users.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { assert } from "../../lib/assert.ts";
-import { invalidRequest, nullIfFailed, ProaError } from "../../lib/errors.ts";
+import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import type { ServiceContext } from "../context.ts";
-import { isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt } from "./ca_adoption.ts";
+import { isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt, holdAdoption } from "./ca_adoption.ts";
 import { newestSerialOf } from "../access/certificate_json.ts";
 import { isRenewable } from "../access/certificate_records.ts";
 import { hasRenewingClients, type Holder, holdersOf } from "./ca_holders.ts";
@@ -71,6 +71,8 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
       const current = authorityToRotate(node);
       if (request.replace !== fingerprintOf((current.previous ?? current).cert)) return caStatus(call.context);
       const rotation = requestedRotation(call.context, request);
+      // Not during a rotation, when a holder of the old key could prolong its access to the peer port with it.
+      using _hold = current.previous === undefined ? holdAdoption(node) : null;
       const isStored =
         current.previous === undefined
           ? await startRotation(call, records, rotation, request)
@@ -97,13 +99,8 @@ async function startRotation(
   try {
     return await endAccessTokens(call, [...changes, guardChange(guard)]);
   } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    if (error.reason === "certificate_limited") return false; // by a concurrent start
-    if (error.code !== "OUTCOME_UNKNOWN") throw error;
-    // The leader delays its response to a revocation, and the adoption may close the connection before that.
-    await awaitApplied(call).catch(nullIfFailed);
-    if (requireAuthority(call.context.node.records).cert !== next.cert) throw error;
-    return true;
+    if (error instanceof ProaError && error.reason === "certificate_limited") return false; // by a concurrent start
+    throw error;
   }
 }
 
