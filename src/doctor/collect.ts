@@ -1,4 +1,5 @@
 /** Collects the input of the checks, for `proa doctor` and for the dashboard. A missing response counts as unknown. */
+import { expiringIn } from "../api/certificate_list.ts";
 import { assessHealth, leaderOf, type Survey } from "../api/cluster_view.ts";
 import type { NodeReport, PeerReport } from "../api/node_status.ts";
 import { isOutdated } from "../api/outdated_node.ts";
@@ -92,7 +93,7 @@ export async function collect(examiner: Examiner): Promise<Collected> {
     backup: backup ?? undefined,
     ca: ca ?? undefined,
     joinTokens: join?.tokens,
-    expiringCertificates: listed === null ? undefined : (listed.expiring ?? []),
+    expiringCertificates: listed === null ? undefined : expiringIn(listed),
     isManaged: [...machines.values()].some(({ certificates }) => certificates.some(({ name }) => isMemberName(name))),
   };
 }

@@ -1,4 +1,5 @@
 /** The input of the checks. `collect.ts` collects it from the nodes. */
+import type { ExpiringCertificate } from "../api/certificate_list.ts";
 import type { Assessment, Survey } from "../api/cluster_view.ts";
 import type { PeerReport } from "../api/node_status.ts";
 import type { Json } from "../api/types.ts";
@@ -26,7 +27,7 @@ export interface Examination extends Survey, Assessment {
   /** Including expired tokens. Undefined as `backup` is, and without a leader. */
   readonly joinTokens?: Json<"joinTokens">["tokens"] | undefined;
   /** The client certificates that need a successor. Undefined as `joinTokens` is. */
-  readonly expiringCertificates?: Json<"clientCertificates">["expiring"];
+  readonly expiringCertificates?: readonly ExpiringCertificate[] | undefined;
   /** For a cluster of `proa/raft`: the hashes of the states at one index. */
   readonly replicaHashes: readonly ReplicaHash[];
   /** The id of the local machine; null if the system does not provide one. */

@@ -78,17 +78,18 @@ function clientFindings(
   reported: Examination["ownCertificate"],
 ): readonly Finding[] {
   const held = new Set(ca?.previous?.has_deadline === true ? ca.held_by?.map(({ serial }) => serial) : []);
-  const all = expiringCertificates.map(({ serial, name, expires_at, missed_by: missedBy }) => ({
+  const all = expiringCertificates.map(({ serial, name, expires_at, missed_by: missedBy, lastsUntil }) => ({
     serial,
     missedBy,
+    lastsUntil: Date.parse(lastsUntil ?? ""),
     name: name ?? "",
     until: Date.parse(expires_at ?? ""),
   }));
   const own = all.filter(({ name, until }) => name === reported?.name && until === reported.until);
   return all
-    .filter(({ serial, until }) => !held.has(serial) || until !== Date.parse(ca?.previous?.ends_at ?? ""))
+    .filter(({ serial, until }) => !held.has(serial) || until < Date.parse(ca?.previous?.ends_at ?? ""))
     .filter((one) => own.length !== 1 || one !== own[0])
-    .map(({ serial, name, until, missedBy }) => {
+    .map(({ serial, name, until, missedBy, lastsUntil }) => {
       if (missedBy !== undefined && until >= Date.now()) {
         const subject = `the client certificate of ${name} on ${listText(missedBy)} has missed its renewal, and`;
         const command = [proa`doctor`, " on that machine, which renews the certificate if it can write its context"];
@@ -99,8 +100,15 @@ function clientFindings(
       const command = [issue, `${isManaged ? " on a host" : ""}, and import the file on the client with --replace`];
       const place = missedBy === undefined ? "" : ` on ${listText(missedBy)}`;
       const subject = `the client certificate ${serial} of ${name}${place} has no successor, and`;
+      const loser = missedBy === undefined ? "a client that has not renewed it" : listText(missedBy);
+      const isOutlasted = until <= Date.now() && until < lastsUntil;
       return {
         ...expiryFinding(subject, { until, nodes: [], here: false, command }),
+        ...(isOutlasted && {
+          message:
+            `the client certificate ${serial} of ${name} may be in use until ${new Date(lastsUntil).toISOString()}, ` +
+            `but ${loser} lost access ${formatInstant(new Date(until))}`,
+        }),
         severity: "advice",
         runsElsewhere: isManaged,
       };
@@ -136,8 +144,15 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
     const message = `${nodesText(exposing)} missed the end of the old CA, and may expose the key of the new CA`;
     return finding(message, rotationCommand({ replace: fingerprint, force: true }));
   }
-  const command = "if it cannot connect, copy pki/ca.crt and pki/ca.key from another node, and restart it";
-  return finding(`${nodesText(nodes)} missed the end of the old CA`, command);
+  const { missed_by: leftOut, waiting_for: adopters } = ca;
+  const copy = "start it; if it logs peer refused, copy pki/ca.crt and pki/ca.key from another node, and restart it";
+  const unconfirmed = `${nodesText(adopters)} adopted the new CA, but did not confirm the end of the old CA: start a node that is down`;
+  return [
+    ...(leftOut.length > 0
+      ? finding(`${nodesText(leftOut)} missed the end of the old CA`, copy, { nodes: leftOut })
+      : []),
+    ...(adopters.length > 0 ? finding(unconfirmed, proa`cluster status`, { nodes: adopters }) : []),
+  ];
 }
 
 /** A rotation that waits for clients works as intended, so these findings leave the exit code at 0. */

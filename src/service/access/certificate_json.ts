@@ -3,7 +3,7 @@ import type { Json } from "../../api/types.ts";
 import { isoText } from "../../lib/moment.ts";
 import { renewedSerial } from "../../net/tls/serial_number.ts";
 import type { ServiceContext } from "../context.ts";
-import { isRenewable, type StoredCertificate } from "./certificate_records.ts";
+import { isRenewable, lastExpiryOf, type StoredCertificate } from "./certificate_records.ts";
 import { ownCasOf } from "./own_cas.ts";
 
 /** Shows the newest renewal of `certificate`. */
@@ -23,7 +23,7 @@ export function certificateJson(
     name,
     issuer: renewedAt === undefined ? issuer : (cas.find(({ keyId }) => keyId === certificate.ca)?.name ?? issuer),
     node: nodeOf(certificate, context),
-    expires_at: timeOf(expiresAt),
+    expires_at: timeOf(expiresAt && lastExpiryOf(certificate)),
     revoked_at: timeOf(revokedAt),
     ...(lifetimeMs !== undefined && { renewable: isRenewable(certificate) }),
     ...(certificate.missedBy && { missed_by: [...certificate.missedBy] }),
