@@ -75,13 +75,23 @@ test("the doctor names the CA in a rotation that could pass for a repetition, an
   );
 });
 
+test("the doctor advises a copy of the CA only for a node that a rotation has left out", () => {
+  const findings = rotationFindings({ ca: { ...ca, missed_by: [2], waiting_for: [3] }, machines: new Map() });
+  expect(findings.map(({ nodes, command }) => [nodes, hintText(command).includes("ca.key")])).toEqual([
+    [[2], true],
+    [[3], false],
+  ]);
+});
+
 test("a holder is reported as expiring only if it expires before the deadline of the rotation", () => {
   const previous = { ends_at: "2030-01-02T00:00:00Z", has_deadline: true };
-  const expiringCertificates = ["2030-01-01T00:00:00Z", previous.ends_at].map((expires_at, at) => ({
-    serial: `0${at}`,
-    name: "shop",
-    expires_at,
-  }));
+  const expiringCertificates = ["2030-01-01T00:00:00Z", previous.ends_at, "2030-01-03T00:00:00Z"].map(
+    (expires_at, at) => ({
+      serial: `0${at}`,
+      name: "shop",
+      expires_at,
+    }),
+  );
   const more = { ca: { ...ca, previous, held_by: expiringCertificates }, expiringCertificates };
   const findings = certificateFindings(examinationOf({ reports: [], silent: [] }, more));
   expect(findings.map(({ message }) => message)).toEqual([expect.stringContaining("certificate 00 of shop")]);
