@@ -164,14 +164,16 @@ async function renewalHint(context: Context): Promise<Hint | null> {
 export async function renewalSteps({ globals, env }: Context): Promise<readonly HintPart[] | null> {
   const { context: name, connection, tls } = globals;
   if (connection !== undefined && tls?.inline !== undefined) {
-    const { file, command } = await exportCommand(connection, () => tls.inline?.cert);
+    const { cert } = tls.inline;
+    const { file, command } = await exportCommand(connection, cert === undefined ? null : () => cert);
     return ["run as root, such as on a host: ", `${command}; store the content of ${file} in ${connectionVariable}`];
   }
   const saved = name === undefined ? undefined : readContexts(env).contexts.get(name);
   if (name === undefined || saved === undefined) return null;
   const { usesImportedFiles } = await import("../../src/client/context/store.ts");
   if (!usesImportedFiles(env, name, connectionSettings(globals, env))) return null;
-  const { file, command } = await exportCommand(saved, () => saved.cert && readFileSync(saved.cert, "utf8"));
+  const { cert } = saved;
+  const { file, command } = await exportCommand(saved, cert === undefined ? null : () => readFileSync(cert, "utf8"));
   return [
     "run as root, such as on a host: ",
     `${command}; copy the file, and run here: `,
@@ -181,18 +183,24 @@ export async function renewalSteps({ globals, env }: Context): Promise<readonly 
 
 async function exportCommand(
   saved: SavedContext,
-  readCertificate: () => string | undefined,
+  readCertificate: (() => string) | null,
 ): Promise<{ readonly file: string; readonly command: string }> {
-  const user = saved.user ?? (await ownerOf(readCertificate));
+  const user = saved.user ?? (readCertificate === null ? "USER" : await ownerOf(readCertificate));
   const file = `${user.replaceAll(/[^\w@.]/g, "_")}.json`;
-  const options = [...optionWords("for", user), ...(saved.space ? ["--space", saved.space] : [])];
+  // A certificate would let the user sign in without the password.
+  const hasOnlyPassword = saved.user !== undefined && readCertificate === null;
+  const options = [
+    ...optionWords("for", user),
+    ...(hasOnlyPassword ? ["--no-certificate"] : []),
+    ...(saved.space ? ["--space", saved.space] : []),
+  ];
   return { file, command: `proa context export ${quoteLine([file, ...options])}` };
 }
 
-async function ownerOf(readCertificate: () => string | undefined): Promise<string> {
+async function ownerOf(readCertificate: () => string): Promise<string> {
   const { certificateDetails, parseCertificate } = await import("../../src/net/tls/inspect.ts");
   try {
-    return certificateDetails(parseCertificate(readCertificate() ?? "", "the certificate")).name;
+    return certificateDetails(parseCertificate(readCertificate(), "the certificate")).name;
   } catch {
     return "USER"; // the certificate is missing or corrupt
   }
