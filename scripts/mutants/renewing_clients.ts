@@ -10,6 +10,12 @@ const holders = "src/service/join/ca_holders.ts";
 const records = "src/service/access/certificate_records.ts";
 const renewal = "src/service/access/certificate_renewal.ts";
 
+/** A bug that the test with `title` finds. */
+function testedMutant(name: string, title: string, edit: Edit): Mutant {
+  const scenario = { file: "test/service/certificate_renewal_test.ts", title };
+  return { name: `renewing clients: ${name}`, edits: [edit], scenario };
+}
+
 export const renewingClientMutants: readonly Mutant[] = [
   renewalMutant("a copied serial number is renewed", {
     file: records,
@@ -90,5 +96,10 @@ export const renewingClientMutants: readonly Mutant[] = [
     file: "src/service/access/certificate_machines.ts",
     find: "machines: [...machines.filter((one) => one !== known), entry]",
     replace: "machines: [entry, ...(record.machines ?? [])]",
+  }),
+  testedMutant("a renewing key hides the expiry of another", "hides the expiry of no other key", {
+    file: "src/service/access/certificate_expiry.ts",
+    find: "(dated, outsideContexts, now)",
+    replace: "(dated, dated, now)",
   }),
 ];

@@ -1,4 +1,4 @@
-/** Decides which client certificates have a successor, for the nodes and the doctor. */
+/** Decides which client certificates have a successor. */
 
 /** Times are in milliseconds since 1970. */
 interface Lifetime {
@@ -12,11 +12,17 @@ interface Lifetime {
 /** Certificates that expire together belong to different machines, and do not succeed each other. */
 const successorLeadMsMin = 86_400_000;
 
-/** The certificates whose user has none that takes over, the earliest expiry first. */
-export function lastOfEachUser<C extends Lifetime>(certificates: readonly C[], now: number): readonly C[] {
-  const sorted = [...certificates].sort((a, b) => a.expiresAt - b.expiresAt);
-  const byUser = Map.groupBy(sorted.toReversed(), ({ name }) => name);
-  return sorted.filter((one) => byUser.get(one.name)?.some((next) => succeeds(next, one, now)) !== true);
+/** The certificates for which no candidate of the same user takes over. */
+export function lastOfEachUser<C extends Lifetime>(
+  certificates: readonly C[],
+  candidates: readonly Lifetime[],
+  now: number,
+): readonly C[] {
+  const byUser = Map.groupBy(
+    candidates.toSorted((a, b) => b.expiresAt - a.expiresAt),
+    ({ name }) => name,
+  );
+  return certificates.filter((one) => byUser.get(one.name)?.some((next) => succeeds(next, one, now)) !== true);
 }
 
 function succeeds(next: Lifetime, { expiresAt, isUnverified }: Lifetime, now: number): boolean {

@@ -1,6 +1,6 @@
 /** Which client certificates get a successor, and what renewals cost the cluster. */
 import { expect, test } from "bun:test";
-import { validFor } from "../../src/net/tls/member_certificate.ts";
+import { certificateLifetimeMsDefault, validFor } from "../../src/net/tls/member_certificate.ts";
 import { issueClientCertificate } from "../../src/service/access/certificate_issue.ts";
 import { otherMachines } from "../../src/lib/rotation_advice.ts";
 import { machinesBytesMax, machinesMax } from "../../src/service/access/certificate_machines.ts";
@@ -289,6 +289,17 @@ test("only a machine that has missed its renewal is reported", () =>
     expect(await missed()).toEqual([]);
     await world.sleep(dueMs / 2);
     expect(await missed()).toEqual([["b"]]);
+  }));
+
+test("a key that a context uses hides the expiry of no other key of its user", () =>
+  withOwnCa(async ({ presented, issue, update, list }) => {
+    const expiring = async () => (await list()).expiring.map(({ serial }) => serial);
+    const [secret, replaced] = [await issue(), await issue({ renewable: false })];
+    await update(replaced, "web-1");
+    await update(await issue({ lifetime_ms: certificateLifetimeMsDefault }), "web-1");
+    expect(await expiring()).toEqual([presented(secret).serialNumber]);
+    await issue({ lifetime_ms: certificateLifetimeMsDefault }); // the next secret
+    expect(await expiring()).toEqual([]);
   }));
 
 test("the digest is the same on all nodes, and changes when a certificate is due", () =>

@@ -19,7 +19,8 @@ const reportedAfterExpiryMs = 7 * dayMs;
 
 /**
  * The listed certificates without a successor, the earliest expiry first. A successor is a certificate of the same user
- * that lasts longer. `expiresAt` is no later than the end of the CA. The certificates of the hosts do not count, because their nodes renew them.
+ * that lasts longer and that no context uses. A context replaces only the certificate that it had before.
+ * `expiresAt` is no later than the end of the CA. The certificates of the hosts do not count, because their nodes renew them.
  * A certificate that a machine renews counts only once a machine has missed its renewal.
  */
 export function withoutSuccessor({
@@ -39,12 +40,12 @@ export function withoutSuccessor({
   const isReported = ({ expiresAt }: { readonly expiresAt: number }): boolean =>
     expiresAt >= now - reportedAfterExpiryMs;
   const dated = candidates.map(withCaEnd).filter(isReported);
-  const last = new Set(lastOfEachUser(dated, now));
+  const outsideContexts = dated.filter(({ machines, renewedAt }) => machines === undefined && renewedAt === undefined);
+  const last = new Set(lastOfEachUser(dated, outsideContexts, now));
   return dated
     .flatMap((one): DatedCertificate | [] => {
+      if (one.machines?.length === 0) return [];
       if (!isRenewable(one) || one.machines === undefined) return last.has(one) ? one : [];
-      // Once no machine can use the certificate, another certificate of the user has presumably replaced it.
-      if (one.expiresAt < now && !last.has(one)) return [];
       const missed = one.machines
         .map(withCaEnd)
         .filter((machine) => isReported(machine) && isOverdue(machine.expiresAt - now, one.lifetimeMs));

@@ -59,6 +59,6 @@ export function leftBy(name: string, record: StoredCertificate, records: Records
   return issued.slice(0, issued.indexOf(record)).flatMap(({ machines = [], ...earlier }) => {
     const remaining = machines.filter((one) => one.name !== name);
     if (earlier.name !== record.name || remaining.length === machines.length) return [];
-    return { ...earlier, ...(remaining.length > 0 && { machines: remaining }) };
+    return { ...earlier, machines: remaining };
   });
 }

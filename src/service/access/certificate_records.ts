@@ -50,7 +50,7 @@ export interface StoredCertificate extends Serial {
   readonly isClaimed?: true;
   /** Set if clients have presented the certificate with different keys. */
   readonly isContested?: true;
-  /** The machines whose context has this key, each with the certificate that it has last presented. */
+  /** The machines whose context has this key, each with the certificate that it has last presented. Empty once all have imported another key. */
   readonly machines?: readonly Machine[];
 }
 
