@@ -102,4 +102,9 @@ export const renewingClientMutants: readonly Mutant[] = [
     find: "(dated, outsideContexts, now)",
     replace: "(dated, dated, now)",
   }),
+  testedMutant("an upgrade makes a guest permanent", "a short certificate of 0.7.0", {
+    file: "src/service/access/certificate_claims.ts",
+    find: "renewsAfterClaim(lifetimeMs ?? 0)",
+    replace: "true",
+  }),
 ];

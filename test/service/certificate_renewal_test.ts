@@ -173,8 +173,9 @@ test("the exported file revokes its renewals after its CA has ended", () =>
 
 test("a restored record without a key revokes the renewals that it does not know", () =>
   withOwnCa(async ({ world, leader, callOn, presented, listWithoutKey, renew, issued }) => {
-    const pair = await listWithoutKey();
+    const pair = await listWithoutKey("shop", lifetimeMs);
     const [saved] = issued();
+    await addCertificate(callOn(), pair.cert);
     await world.sleep(dueMs);
     const certificate = presented(await renew(pair));
     await changeRecords(callOn(), [storeChange(saved)]);
@@ -321,7 +322,7 @@ test("a certificate of 0.7.0 is recorded when its client presents it", () =>
     await update(
       await sign("shop", {
         serial: presented(pair).serialNumber,
-        validity: validFor(10 * lifetimeMs, new Date(presented(pair).expiresAt)),
+        validity: validFor(2 * certificateLifetimeMsDefault, new Date(presented(pair).validFrom)),
       }),
     );
     expect((await list()).certificates[0].renewable).toBeUndefined();
@@ -335,18 +336,27 @@ test("a certificate of 0.7.0 is recorded when its client presents it", () =>
 test.each(["the start of a rotation", "the removal of a member", "the restore of a backup"])(
   "after %s, only root records a certificate of 0.7.0",
   (event) =>
-    withOwnCa(async ({ world, leader, other, callOn, listWithoutKey, renew, forge, rotate }) => {
+    withOwnCa(async ({ leader, other, callOn, listWithoutKey, update, forge, rotate }) => {
       const pair = await listWithoutKey();
       if (event === "the start of a rotation") await rotate();
       else if (event === "the restore of a backup")
         await changeRecords(callOn(), [inheritedCaChange(requireAuthority(leader.node.records))]);
       else await changeMembers(callOn(), { request: { kind: "remove", id: other.id }, plan: false });
-      await world.sleep(dueMs);
-      for (const one of [await forge(pair), pair]) expect(await renew(one)).toBeNull();
+      for (const one of [await forge(pair), pair]) expect((await update(one)).renew_in_ms).toBeNull();
       await addCertificate(callOn(), pair.cert);
-      expect(await renew(pair)).not.toBeNull();
+      expect((await update(pair)).renew_in_ms).not.toBeNull();
     }),
 );
+
+test("a short certificate of 0.7.0 is recorded, but renewed only once root has added it", () =>
+  withOwnCa(async ({ world, callOn, presented, listWithoutKey, renew, list, issued }) => {
+    const pair = await listWithoutKey("shop", lifetimeMs);
+    await world.sleep(dueMs);
+    expect(await renew(pair)).toBeNull();
+    expect([issued()[0].keyId, (await list()).certificates[0].renewable]).toEqual([presented(pair).keyId, false]);
+    await addCertificate(callOn(), pair.cert);
+    expect(await renew(pair)).not.toBeNull();
+  }));
 
 test("two keys that claim one certificate of 0.7.0 are not renewed until root decides", () =>
   withOwnCa(async ({ callOn, listWithoutKey, update, renew, forge, rotate, list }) => {

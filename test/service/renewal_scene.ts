@@ -11,7 +11,7 @@ import { catchUp } from "../../src/service/call.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { rotateCa } from "../../src/service/join/ca_rotation.ts";
 import { caRecord, requireAuthority, rotationRecord } from "../../src/service/join/join_records.ts";
-import { validFor } from "../../src/net/tls/member_certificate.ts";
+import { certificateLifetimeMsDefault, validFor } from "../../src/net/tls/member_certificate.ts";
 import { SimCryptography } from "../../src/sim/whole/certificates/cryptography.ts";
 import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
 
@@ -75,8 +75,10 @@ async function ownCaScene(scene: Scene) {
       return sign(commonName, { serial, validity: { from: new Date(validFrom), until: new Date(expiresAt) } });
     },
     /** A certificate with a record as 0.7.0 has written it. */
-    async listWithoutKey(name = "shop") {
-      const pair = await sign(name);
+    async listWithoutKey(name = "shop", validMs = certificateLifetimeMsDefault) {
+      const pair = await sign(name, {
+        validity: validFor(validMs, new Date(Math.floor(world.wallTime() / 1000) * 1000)),
+      });
       const { serialNumber: serial, issuer, expiresAt } = presented(pair);
       await changeRecords(callOn(), [
         storeChange({ serial, issuer, name, expiresAt, ca: cryptography.keyIdOf(ca.cert) }),

@@ -39,6 +39,14 @@ export function isOverdue(remainingMs: number, lifetimeMs: number): boolean {
   return remainingMs < Math.min(expiryWarningMs, lifetimeMs / 4);
 }
 
+/**
+ * Whether a certificate that was listed without its key is renewed unless root decides otherwise.
+ * Format (0.7.0): nothing was renewed, so a short lifetime was the way to limit access.
+ */
+export function renewsAfterClaim(lifetimeMs: number): boolean {
+  return lifetimeMs >= certificateLifetimeMsDefault;
+}
+
 export function validFor(lifetimeMs: number, now = new Date()): Validity {
   return { from: new Date(now.getTime() - backdateMs), until: new Date(now.getTime() + lifetimeMs) };
 }

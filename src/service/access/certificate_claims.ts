@@ -5,6 +5,7 @@
  * Format (0.7.0): a record has no key. Neither has one that was written below level 10.
  */
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
+import { renewsAfterClaim } from "../../net/tls/member_certificate.ts";
 import type { Call } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
@@ -56,7 +57,8 @@ function recordAfterClaim(context: ServiceContext, certificate: ClientCertificat
   }
   const isOpen = keyOf(record) === undefined && record.lifetimeMs === undefined;
   if (!isAccepted || !isOpen || record.expiresAt !== expiresAt || record.ca !== signer) return null;
-  return { ...record, keyId, lifetimeMs: lifetimeOf(serial, certificate), isClaimed: true };
+  const lifetimeMs = lifetimeOf(serial, certificate);
+  return { ...record, keyId, lifetimeMs: renewsAfterClaim(lifetimeMs ?? 0) ? lifetimeMs : null, isClaimed: true };
 }
 
 /** Whether no rotation runs, and the cluster knows of no disk outside it that has the key of its CA. */
