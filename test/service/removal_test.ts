@@ -100,6 +100,25 @@ test("a new user does not inherit a certificate that 0.7.0 has listed", () =>
     expect(revokedIn(node.records)).toHaveLength(1);
   }));
 
+test.each([true, false])("a new user keeps a certificate that was added for it (listed by 0.7.0: %p)", (wasListed) =>
+  withCa(
+    async ({ call, issue, cryptography }) => {
+      await changeRules(call, [
+        { kind: "addUser", name: "root", secret },
+        { kind: "giveRole", name: "root", role: "root" },
+        { kind: "enable", secret: new Uint8Array(32) },
+      ]);
+      const fresh = await issue();
+      const { serial, issuer } = cryptography.identityOf(fresh.cert);
+      if (wasListed) await changeRecords(call, [storeChange({ serial, issuer, name: "sam" })]);
+      await addCertificate(call, fresh.cert);
+      await changeRules(call, [add]);
+      expect(fresh.denial()).toBeNull();
+    },
+    { isManaged: false },
+  ),
+);
+
 test("a certificate neither sets a first password nor replaces one", () =>
   withCa(async ({ call, issue }) => {
     await changeRules(call, [add]);

@@ -42,7 +42,7 @@ export interface StoredCertificate extends Serial {
   readonly revokedAt?: number;
   /** Set if the cluster has recorded the certificate with its key. Format (0.7.0): the record lacks it. */
   readonly keyId?: string;
-  /** In place of `keyId`, if the certificate was added after a user of its name had been removed. It makes the key count. */
+  /** At level 10, in place of `keyId`. It shows that the record is newer than any removal of its user, and makes the key count. */
   readonly admittedKey?: string;
   /** The lifetime of each renewal. Null if the certificate must not be renewed. Format (0.7.0): the record lacks it. */
   readonly lifetimeMs?: number | null;

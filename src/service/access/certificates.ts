@@ -5,10 +5,11 @@ import { parseHost } from "../../lib/hosts.ts";
 import { expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { firstSerialOf, parseSerial, renewedSerial } from "../../net/tls/serial_number.ts";
 import { removalOf } from "../../store/groups/mod.ts";
-import { readResult, type RecordChange } from "../../wire/mod.ts";
+import { featureLevels, readResult, type RecordChange } from "../../wire/mod.ts";
 import { type Call, submit } from "../call.ts";
 import { newestRecords } from "../cluster/records.ts";
 import type { ServiceContext } from "../context.ts";
+import { groupZero } from "../group.ts";
 import { authorityIn, type Records } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
 import { withoutSuccessor } from "./certificate_expiry.ts";
@@ -98,11 +99,12 @@ const storeIssued = operation<Listing, Certificate>({
       const { records } = context.node;
       const known = findKnown(knownIn(records), described);
       const certificate = recordAfterAdding(records, { known, described, isVouchedFor });
-      if (certificate === known) return certificateJson(withRevocation(records, certificate), context);
+      const needsKey = context.node.view(groupZero).level >= featureLevels.renewal && certificate.keyId === undefined;
+      const admitsKnown = needsKey && !recordsKeys(context) && (known?.admittedKey ?? known?.revokedAt) === undefined;
+      if (certificate === known && !admitsKnown) return certificateJson(withRevocation(records, certificate), context);
       const removal = removalOf(records, leaf.name)?.revision;
       if (ofHost === undefined) rejectIfOlderThanRemoval(adding, records, leaf);
       else if (ofHost.removal !== removal) throw invalidRequest(adding, "its user was removed meanwhile");
-      const needsKey = removal !== undefined && certificate.keyId === undefined;
       const admitted = needsKey ? { admittedKey: context.platform.cryptography.keyIdOf(leaf.pem) } : {};
       if (await storeListed(call, adding, records, { ...certificate, ...admitted }))
         return certificateJson(withRevocation(records, certificate), context);

@@ -7,7 +7,7 @@ import { featureLevels, type RulesChange } from "../../wire/mod.ts";
 import { awaitApplied, type Call, catchUp } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { ownCaller } from "./access.ts";
-import { endTest, issuedIn, type StoredCertificate } from "./certificate_records.ts";
+import { endTest, issuedIn, keyOf, type StoredCertificate } from "./certificate_records.ts";
 import { revokeCertificate } from "./certificates.ts";
 
 /** Call it before `changes`, so that no added user inherits a certificate. */
@@ -17,7 +17,7 @@ export async function revokeBeforeAddition(call: Call, changes: readonly RulesCh
   await catchUp(call);
   const { enabled } = call.context.access.rules;
   // A record with a key is newer than the removal. An operator may list certificates before it introduces users.
-  await revokeWithoutUser(call, names, (one) => one.keyId === undefined && !one.host && (enabled || !!one.ca));
+  await revokeWithoutUser(call, names, (one) => (keyOf(one) ?? one.admittedKey) === undefined && (enabled || !!one.ca));
 }
 
 /** Call it after `changes`. The removal stands if this fails, and {@link revokeBeforeAddition} then completes it. */
