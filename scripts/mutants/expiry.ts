@@ -27,7 +27,7 @@ export const expiryMutants: readonly Mutant[] = [
     "any client can claim to be a node",
     {
       file: "src/server/service_port.ts",
-      find: "isNodeCertificate(certificate, context.node.servers)",
+      find: "namesMember(certificate, context.node.servers)",
       replace: "true",
     },
     expiryTests,

@@ -19,7 +19,7 @@ import type { Runtime } from "../runtime/runtime.ts";
 import { Access } from "../service/access/access.ts";
 import { authBusyError } from "../service/access/access_errors.ts";
 import { auditLeaders } from "../service/access/audit.ts";
-import { isNodeCertificate } from "../service/access/node_certificates.ts";
+import { namesMember } from "../service/access/node_certificates.ts";
 import { announcementFor } from "../service/access/context_announcements.ts";
 import { OriginCheck } from "../service/access/origin_check.ts";
 import { checkClient, checkRevocation, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
@@ -338,7 +338,7 @@ async function handleRequest(
     if (context.clock.now() - identifyingAt > Math.max(identifyMsMin, 0.8 * (deadline - identifyingAt)))
       throw authBusyError();
     const { certificate } = request.client;
-    if (certificate !== null && isNodeCertificate(certificate, context.node.servers) && isPeer(request, context.access))
+    if (certificate !== null && namesMember(certificate, context.node.servers) && isPeer(request, context.access))
       context.access.expired.exemptNode(certificate);
     if (route?.path === "/rpc") holdWebSocket(exchange);
     if (inSpace === null || route === undefined) return holdEventStream(exchange, await serveRoute(exchange, route));

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { RpcConnection } from "../../src/client/rpc/connection.ts";
 import type { ClientMaterial } from "../../src/net/tls/credentials.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
+import { namesMember } from "../../src/service/access/node_certificates.ts";
 import { keyBytes, writeGet } from "../../src/wire/mod.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { virtualTls } from "../cluster/virtual_tls.ts";
@@ -77,15 +78,31 @@ test("a jump of the wall clock ends a certificate that had years left", () =>
     await until(() => !connection.isOpen);
   }));
 
-test("a client cannot keep its connection by claiming to be a node", () =>
-  inVirtualTime(async (scene) => {
-    const material = await (await virtualTls(scene)).issue("ada", 1000);
-    const { connection, read } = rpcTo(scene.follower, material, { "x-proa-peer": "yes", "x-proa-hops": "0" });
-    expect((await read()).kind).toBe("done");
-    await scene.world.sleep(1000);
-    expect(await read()).toMatchObject({ error: { message: expect.stringContaining("of ada expired") } });
-    await until(() => !connection.isOpen);
-  }));
+test.each([[[]], [["app.example"]]])(
+  "a client cannot keep its connection by claiming to be a node (hosts: %j)",
+  (hosts) =>
+    inVirtualTime(async (scene) => {
+      const material = await (await virtualTls(scene)).issue("ada", 1000, hosts);
+      const { connection, read } = rpcTo(scene.follower, material, { "x-proa-peer": "yes", "x-proa-hops": "0" });
+      expect((await read()).kind).toBe("done");
+      await scene.world.sleep(1000);
+      expect(await read()).toMatchObject({ error: { message: expect.stringContaining("of ada expired") } });
+      await until(() => !connection.isOpen);
+    }),
+);
+
+test.each([
+  ["DNS:a.db.example", true],
+  ["DNS:*.db.example", true],
+  ["IP:fd00::1", true],
+  ["DNS:b.db.example", false],
+  ["DNS:*.example", false],
+])("a certificate for %s names a member: %p", (name, expected) => {
+  const certificate = { isServer: true, commonName: "a.db.example", organizations: [], alternativeNames: [name] };
+  expect(namesMember(certificate, [{ id: 1, replicate: "a.db.example:4001", service: "[fd00::1]:5001" }])).toBe(
+    expected,
+  );
+});
 
 test("a lock is lost with its certificate", () =>
   inVirtualTime(async (scene) => {

@@ -4,6 +4,7 @@
  */
 import { parseHost } from "../../lib/hosts.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
+import { parseMemberName } from "../../net/tls/member_certificate.ts";
 import type { NodeId, Server } from "../../raft/mod.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { certificateIds, type StoredCertificate } from "./certificate_records.ts";
@@ -38,12 +39,25 @@ export class NodeCertificates {
   }
 }
 
-/**
- * A node may start before it is added, so any host name counts. A certificate without key usages is valid for servers
- * even if it belongs to a user, so a common name counts only if it is the host of a member.
- */
+/** A node may start before it is added, so any host name counts. */
 export function isNodeCertificate(certificate: ClientCertificate | null, servers: readonly Server[]): boolean {
   if (certificate?.isServer !== true) return false;
-  if (certificate.alternativeNames.some((name) => /^(?:DNS|IP):/.test(name))) return true;
-  return servers.some(({ replicate }) => parseHost(replicate)?.name === certificate.commonName.toLowerCase());
+  return hostsIn(certificate).length > 0 || namesMember(certificate, servers);
+}
+
+/** Whether a server with `certificate` could be one of `servers`. As in TLS, the common name counts only without host names. */
+export function namesMember(certificate: ClientCertificate, servers: readonly Server[]): boolean {
+  if (!certificate.isServer) return false;
+  const member = parseMemberName(certificate);
+  if (member !== null) return servers.some(({ id }) => id === member.id);
+  const hosts = hostsIn(certificate);
+  const names = hosts.length > 0 ? hosts : [certificate.commonName.toLowerCase()];
+  return servers
+    .flatMap(({ replicate, service }) => [replicate, service])
+    .flatMap((address) => parseHost(address)?.name ?? [])
+    .some((host) => names.includes(host) || (/[a-z]$/.test(host) && names.includes(host.replace(/^[^.]+\./, "*."))));
+}
+
+function hostsIn({ alternativeNames }: ClientCertificate): readonly string[] {
+  return alternativeNames.flatMap((name) => /^(?:DNS|IP):(.*)/.exec(name)?.[1]?.toLowerCase() ?? []);
 }
