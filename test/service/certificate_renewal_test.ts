@@ -399,7 +399,10 @@ test("during a rotation, a new token gets a key recorded, but the old key of a h
     });
     const asHost = () => callOn(leader, callerOf(presented(ofHost)));
     await issue({}, asHost());
+    const earlier = await access.tokenOf(access.rules.users.get("root"), 60_000);
     await rotate();
+    const ended = await rejection(issue({}, callOn(leader, callerOf(null, `Bearer ${earlier}`))));
+    expect(ended.message).toContain("rotation of the CA");
     expect((await rejection(issue({}, asHost()))).code).toBe("FORBIDDEN");
     const token = await access.tokenOf(access.rules.users.get("root"), 60_000);
     await issue({}, callOn(leader, callerOf(null, `Bearer ${token}`)));

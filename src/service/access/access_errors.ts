@@ -46,8 +46,14 @@ export const wrongPassword = (): ProaError =>
   unauthorized(wrongCredentials, ["an administrator can set a new password: ", proa`user passwd NAME`]);
 const wrongCredentials = "the name or the password is wrong";
 
+/** A node keeps no earlier secret, so it cannot tell these causes apart. */
 export const badToken = (): ProaError =>
-  unauthorized("the token was not issued by this cluster, or the password has changed", newToken);
+  unauthorized(
+    "the token is from another cluster, or has ended with all tokens: by a rotation of the CA, a restore, or disabling authentication",
+    newToken,
+  );
+export const outdatedToken = (): ProaError =>
+  unauthorized("the token has ended, because the password has changed or its user was removed", newToken);
 export const expiredToken = (): ProaError => unauthorized("the token has expired", newToken);
 const newToken = ["get a new token with POST /v1/auth/token, or: ", proa`auth token --user NAME`];
 
