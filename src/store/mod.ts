@@ -44,7 +44,13 @@ export { ValueCache, type ValueLoad, type ValueStorage } from "./memory/mod.ts";
 export { OrderCache } from "./order_cache.ts";
 export type { CursorRange, RangeCursor } from "./range_cursor.ts";
 export { Records } from "./records.ts";
-export { issuedRecordPrefix, removalOf, removedUserPrefix, revokedRecordPrefix } from "./removed_users.ts";
+export {
+  issuedRecordPrefix,
+  removalOf,
+  removedUserPrefix,
+  revocationEndOf,
+  revokedRecordPrefix,
+} from "./removed_users.ts";
 export { sealIn, unsealing } from "./seal.ts";
 export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";

@@ -30,6 +30,8 @@ export const removedUsersMax = 1000;
 export const removalRevocationsMax = 500;
 /** Leaves room for `revokedAt` in a record. Characters, of at most three bytes each. */
 const certificateLengthMax = 20_000;
+/** How far the clock of a node that renews may be ahead of the node that revokes. */
+const clockLeadMsMax = 3_600_000;
 
 /** The records after the removal of the user `name`. `rules` is the policy without that user. */
 export function afterUserRemoval(
@@ -68,19 +70,30 @@ export function removalOf(records: Pick<Records, "get">, name: string): UserRemo
   };
 }
 
+/**
+ * After this time, a revocation covers no valid certificate. Its record may lack a renewal that has raced with the
+ * revocation, or that a restore has lost.
+ */
+export function revocationEndOf({
+  expiresAt,
+  mayLastUntil,
+  revokedAt,
+  lifetimeMs,
+}: Partial<Record<"expiresAt" | "mayLastUntil" | "revokedAt" | "lifetimeMs", unknown>>): number {
+  const isRenewable = typeof revokedAt === "number" && typeof lifetimeMs === "number";
+  return Math.max(
+    typeof expiresAt === "number" ? expiresAt : Infinity,
+    typeof mayLastUntil === "number" ? mayLastUntil : 0,
+    isRenewable ? revokedAt + lifetimeMs + clockLeadMsMax : 0,
+  );
+}
+
 /** Null if the revocations do not fit. Expired revocations are deleted only to make room. */
 function revocationsOf(listed: readonly ClusterRecord[], records: Records, now: number): RecordChange[] | null {
   if (listed.length === 0) return [];
   const revoked = records.list(revokedRecordPrefix);
   const excess = revoked.length + listed.length - removalRevocationsMax;
-  const hasExpired = (record: ClusterRecord): boolean => {
-    const expiresAt = fieldOf(record, "expiresAt");
-    const [revokedAt, lifetimeMs] = [fieldOf(record, "revokedAt"), fieldOf(record, "lifetimeMs")];
-    // The record may lack a renewal that has raced with the revocation, or that a restore has lost.
-    if (typeof revokedAt === "number" && typeof lifetimeMs === "number" && revokedAt + lifetimeMs >= now) return false;
-    return typeof expiresAt === "number" && expiresAt < now;
-  };
-  const expired = excess > 0 ? revoked.filter(hasExpired) : [];
+  const expired = excess > 0 ? revoked.filter(({ value }) => revocationEndOf(fieldsIn(value)) < now) : [];
   if (expired.length < excess || listed.some(({ value }) => value.length > certificateLengthMax)) return null;
   return [
     ...expired.map(deletion),

@@ -69,16 +69,22 @@ test("a rejected removal, and a removal below level 10, change no record", () =>
   expect([...names(), ...old.names()]).toEqual([]);
 });
 
-test("a removal whose revocations do not fit lets no unlisted certificate count", () => {
-  const { store, records, addAndRemove, names } = storeAt(10);
-  const revoked = { revokedAt: 1000, expiresAt: 1000, lifetimeMs: 1000 };
-  records(...Array.from({ length: removalRevocationsMax }, (_, at) => certificate("revoked", `F${at}`, revoked)));
-  records(certificate("issued", "0A", { name: "sam" }), certificate("issued", "0B", { name: "ada" }));
-  addAndRemove("sam", 1500);
-  expect(removalOf(store.records, "sam")?.removedAt).toBeNull();
-  addAndRemove("ada", 2001);
-  expect(names()).toEqual(["user/removed/sam", "certificate/revoked/0B", "user/removed/ada"]);
-});
+test.each([
+  ["a renewal on a clock that is ahead", { lifetimeMs: 1000 }, 3_602_000],
+  ["a renewal that a restore has lost", { mayLastUntil: 5000 }, 5000],
+])(
+  "a removal whose revocations do not fit keeps those that cover %s, and lets no unlisted certificate count",
+  (_, fields, endsAt) => {
+    const { store, records, addAndRemove, names } = storeAt(10);
+    const revoked = { revokedAt: 1000, expiresAt: 1000, ...fields };
+    records(...Array.from({ length: removalRevocationsMax }, (_, at) => certificate("revoked", `F${at}`, revoked)));
+    records(certificate("issued", "0A", { name: "sam" }), certificate("issued", "0B", { name: "ada" }));
+    addAndRemove("sam", endsAt);
+    expect(removalOf(store.records, "sam")?.removedAt).toBeNull();
+    addAndRemove("ada", endsAt + 1);
+    expect(names()).toEqual(["user/removed/sam", "certificate/revoked/0B", "user/removed/ada"]);
+  },
+);
 
 test("a removal succeeds although the records are full, which can then only shrink", () => {
   const { store, records, addAndRemove, names } = storeAt(10);

@@ -4,7 +4,7 @@ import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
 import { expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { firstSerialOf, parseSerial, renewedSerial } from "../../net/tls/serial_number.ts";
-import { removalOf } from "../../store/groups/mod.ts";
+import { removalOf, revocationEndOf } from "../../store/groups/mod.ts";
 import { featureLevels, readResult, type RecordChange } from "../../wire/mod.ts";
 import { type Call, submit } from "../call.ts";
 import { newestRecords } from "../cluster/records.ts";
@@ -257,20 +257,16 @@ function revocationChanges(
   ];
 }
 
-/**
- * Returns the test for a revocation that covers no valid certificate. The record may lack the last renewal, which has raced
- * with the revocation or was lost in a restore. That renewal has a CA that existed at the revocation.
- */
+/** Returns the test for a revocation that covers no valid certificate, by its time or by its CA. */
 function obsolescenceTest(context: ServiceContext): (revoked: StoredCertificate) => boolean {
   const { records } = context.node;
   const hasEnded = endTestOf(context, records);
   const now = context.platform.wallTime();
   const { ended = [] } = authorityIn(records) ?? {};
   return (revoked) => {
-    const { lifetimeMs, revokedAt = now, ca = "" } = revoked;
-    if (!hasEnded(revoked)) return false;
-    // The CA after that of the record may have signed the renewal, so that CA must have ended too.
-    return typeof lifetimeMs !== "number" || revokedAt + lifetimeMs + backdateMs < now || ended.indexOf(ca) > 0;
+    if (revocationEndOf(revoked) < now) return true;
+    // The CA after that of the record may have signed a renewal that the record lacks, so that CA must have ended too.
+    return typeof revoked.lifetimeMs === "number" ? ended.indexOf(revoked.ca ?? "") > 0 : hasEnded(revoked);
   };
 }
 

@@ -55,6 +55,7 @@ export {
   mayScan,
   removalOf,
   removedUserPrefix,
+  revocationEndOf,
   revokedRecordPrefix,
 } from "../mod.ts";
 export { targetOf } from "../../driver/mod.ts";
