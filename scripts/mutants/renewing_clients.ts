@@ -28,7 +28,7 @@ export const renewingClientMutants: readonly Mutant[] = [
     replace: ";",
   }),
   renewalMutant("an expired key is renewed", {
-    file: renewal,
+    file: "src/service/access/valid_record.ts",
     find: "record === null || lastExpiryOf(record) < context.platform.wallTime()",
     replace: "record === null",
   }),

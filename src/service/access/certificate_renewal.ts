@@ -9,14 +9,9 @@ import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
 import { caRecord } from "../join/join_records.ts";
 import { leftBy, withMachine } from "./certificate_machines.ts";
-import {
-  isRenewable,
-  lastExpiryOf,
-  recordOf,
-  type RenewableCertificate,
-  type StoredCertificate,
-} from "./certificate_records.ts";
+import { isRenewable, lastExpiryOf, type RenewableCertificate, type StoredCertificate } from "./certificate_records.ts";
 import { ownCasOf, signerOf } from "./own_cas.ts";
+import { validRecordOf } from "./valid_record.ts";
 import { backdateMs } from "../../net/tls/issue_time.ts";
 
 /** What a client's request leads to, under the applied records. */
@@ -102,12 +97,6 @@ export function acceptedSigner(context: ServiceContext, certificate: ClientCerti
   if (revoked.check({ certificate }) !== null) return null;
   if (rules.enabled && !rules.users.has(certificate.commonName)) return null;
   return signerOf(context, certificate)?.keyId ?? null;
-}
-
-function validRecordOf(context: ServiceContext, certificate: ClientCertificate): StoredCertificate | null {
-  const record = recordOf(context.node.records, certificate);
-  if (record === null || lastExpiryOf(record) < context.platform.wallTime()) return null;
-  return ownCasOf(context).some(({ keyId }) => keyId === record.ca) ? record : null;
 }
 
 function dueAt(context: ServiceContext, certificate: ClientCertificate, record: RenewableCertificate): number {

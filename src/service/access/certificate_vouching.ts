@@ -10,8 +10,9 @@ import type { ServiceContext } from "../context.ts";
 import { guardIn } from "../join/join_records.ts";
 import { ownCaller } from "./access.ts";
 import { claimKey } from "./certificate_claims.ts";
-import { endTest, issuedIn, recordOf } from "./certificate_records.ts";
+import { issuedIn } from "./certificate_records.ts";
 import { ownCasOf, signerOf } from "./own_cas.ts";
+import { validRecordOf } from "./valid_record.ts";
 
 /** A node lists the certificate of its host shortly after it has issued that certificate. Milliseconds. */
 const listingWaitMsMax = 3000;
@@ -34,19 +35,18 @@ function isGenuine({ context, caller }: Call): boolean {
   const { identity, credentials } = caller;
   if (caller === ownCaller) return true;
   const { certificate } = credentials;
-  if (!context.access.rules.enabled) return certificate === undefined || isRecorded(context, certificate);
+  if (!context.access.rules.enabled) return certificate === undefined || isUnforgeable(context, certificate);
   if (identity.kind === "nobody") return false;
-  if (certificate?.commonName === caller.user && isRecorded(context, certificate)) return true;
+  if (certificate?.commonName === caller.user && isUnforgeable(context, certificate)) return true;
   if (identity.kind === "user" && identity.since === null) return false;
   // The old disks have only digests of the passwords, but the secret of the tokens until the guard has replaced it.
   const isPassword = identity.kind === "user" && identity.secret === undefined;
   return isPassword || ownCasOf(context).length === 1 || guardIn(context.node.records) !== null;
 }
 
-function isRecorded(context: ServiceContext, certificate: ClientCertificate): boolean {
-  const { node, platform } = context;
-  const record = recordOf(node.records, certificate);
-  if (record === null || endTest(node.records, platform.cryptography, platform.wallTime())(record)) return false;
+function isUnforgeable(context: ServiceContext, certificate: ClientCertificate): boolean {
+  const record = validRecordOf(context, certificate);
+  if (record === null) return false;
   // The key of a host is on the same disk as the key of the old CA.
   return record.host === undefined || signerOf(context, certificate) === ownCasOf(context)[0];
 }

@@ -12,14 +12,17 @@ export interface OwnCa {
   readonly expiresAt: number;
 }
 
-type Context = Pick<ServiceContext, "node" | "platform">;
+export interface CaContext {
+  readonly node: Pick<ServiceContext["node"], "records">;
+  readonly platform: Pick<ServiceContext["platform"], "cryptography" | "wallTime">;
+}
 
 const none: readonly OwnCa[] = [];
 const casByRecord = new WeakMap<object, readonly OwnCa[]>();
 const signers = new WeakMap<readonly OwnCa[], WeakMap<ClientCertificate, OwnCa | null>>();
 
 /** The newest first, so two during a rotation. Empty if the operator manages the certificates. */
-export function ownCasOf({ node: { records }, platform: { cryptography } }: Context): readonly OwnCa[] {
+export function ownCasOf({ node: { records }, platform: { cryptography } }: CaContext): readonly OwnCa[] {
   const record = records.get(caRecord);
   if (record === null) return none;
   return casByRecord.getOrInsertComputed(record, () =>
@@ -31,7 +34,7 @@ export function ownCasOf({ node: { records }, platform: { cryptography } }: Cont
 }
 
 /** Null if the CA of `certificate` has ended. The newest CA wins, because the old CA has signed it in turn. */
-export function signerOf(context: Context, certificate: ClientCertificate): OwnCa | null {
+export function signerOf(context: CaContext, certificate: ClientCertificate): OwnCa | null {
   const cas = ownCasOf(context);
   const { chainLeadsTo } = context.platform.cryptography;
   return signers

@@ -16,14 +16,15 @@ import type { ServicePlatform } from "../platform.ts";
 import { limitedCertificate, unvouchedRequest } from "./access_errors.ts";
 import { type CaTrust, isMemberCertificate } from "./ca_trust.ts";
 import type { Credentials } from "./caller.ts";
-import { endTest, lastExpiryOf, recordOf, recordsOfKey } from "./certificate_records.ts";
+import { lastExpiryOf, recordsOfKey } from "./certificate_records.ts";
 import { withVoucher } from "./forwarded_certificates.ts";
+import { validRecordOf } from "./valid_record.ts";
 import { hasCertificate } from "../join/adoption_records.ts";
 
 /** What follows from one state of the records. */
 interface GuardState {
   readonly voucher: string;
-  readonly recordedUntil: WeakMap<ClientCertificate, number>;
+  readonly unlimitedUntil: WeakMap<ClientCertificate, number>;
 }
 
 export class RotationGuard {
@@ -46,7 +47,7 @@ export class RotationGuard {
     // A password or a token identifies the client, and the start of the rotation has ended the old tokens.
     if (authorization !== null && this.node.rules(groupZero).enabled) return false;
     if (this.trust?.statusOf(certificate) === "current") return false;
-    const until = guard.recordedUntil.getOrInsertComputed(certificate, () => this.recordedUntil(certificate));
+    const until = guard.unlimitedUntil.getOrInsertComputed(certificate, () => this.unlimitedUntil(certificate));
     return until < this.platform.wallTime();
   }
 
@@ -72,11 +73,10 @@ export class RotationGuard {
   }
 
   /** Until when the records show that no old disk has the key of `certificate`. Milliseconds since 1970. */
-  private recordedUntil(certificate: ClientCertificate): number {
+  private unlimitedUntil(certificate: ClientCertificate): number {
     const { records } = this.node;
-    const { platform } = this;
-    const record = recordOf(records, certificate);
-    if (record === null || endTest(records, platform.cryptography, platform.wallTime())(record)) return -Infinity;
+    const record = validRecordOf({ node: this.node, platform: this.platform }, certificate);
+    if (record === null) return -Infinity;
     return recordsOfKey(records, certificate.keyId).some(({ host }) => host !== undefined)
       ? -Infinity
       : lastExpiryOf(record);
@@ -92,7 +92,7 @@ export class RotationGuard {
           ? null
           : {
               voucher: voucherOf(requireAuthority(records).key),
-              recordedUntil: new WeakMap<ClientCertificate, number>(),
+              unlimitedUntil: new WeakMap<ClientCertificate, number>(),
             };
       this.cached = { records, guard };
     }
