@@ -19,7 +19,7 @@ export const joinHandlers = routeHandlers({
   /** A joining or outdated node has no token. It may list the members with the cluster key or a node certificate. */
   async "GET /v1/join/members"(exchange) {
     const { cluster, cluster_id, servers, removed, members, transport } = exchange.context.node.status(groupZero);
-    if (!isPeer(exchange, transport.key) && !isNodeCertificate(exchange.request.client.certificate, servers))
+    if (!hasClusterKey(exchange, transport.key) && !isNodeCertificate(exchange.request.client.certificate, servers))
       await authorize(exchange, "user");
     const { voters, outgoing, retired } = members;
     return { cluster, cluster_id, servers, removed, members: { voters, outgoing, retired } };
@@ -43,7 +43,7 @@ export const joinHandlers = routeHandlers({
 });
 
 /** Without a key or TLS, a cluster with users has its peer ports on loopback. */
-function isPeer({ context, request }: Exchange, keyFingerprint: string | null): boolean {
+function hasClusterKey({ context, request }: Exchange, keyFingerprint: string | null): boolean {
   const presented = request.headers.get("x-proa-cluster-key");
   if (presented === null) return false;
   if (keyFingerprint !== null) return isSameSecret(presented, keyFingerprint);
