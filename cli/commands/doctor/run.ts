@@ -63,8 +63,17 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
   const lastScrubs = scrubs === null ? lastScrubsText(view.nodes, Date.now()) : null;
   for (const text of [lastScrubs, cachedScrubsText(view.nodes)]) if (text !== null) note(text);
   const machines = [...examination.machines.values()];
-  if (examination.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
-    output.note("disks, certificates, settings, backups and join tokens were not checked: that needs the role root");
+  if (machines.length > 0 && machines.every(({ start }) => start === null)) {
+    const isLimited =
+      Boolean(examination.ca?.previous) && machines.every(({ certificates }) => certificates.length === 0);
+    if (!examination.isRoot)
+      output.note("disks, certificates, settings, backups and join tokens were not checked: that needs the role root");
+    else if (isLimited)
+      output.note(
+        "disks, certificates, settings, backups and join tokens were not checked: this certificate of the old CA is limited " +
+          "during the rotation; sign in with a password (--user), or run the doctor on a host",
+      );
+  }
   const unchecked = reports.filter(({ node_id }) => !examination.machines.has(node_id)).map(({ node_id }) => node_id);
   if (machines.length > 0 && unchecked.length > 0)
     note(
