@@ -53,6 +53,27 @@ test("concurrent and repeated requests share one renewal, and write nothing more
     expect(writes() - before).toBe(2);
   }));
 
+test("an issue, a renewal and a claim each leave one line in the audit log", () =>
+  withOwnCa(async ({ world, leader, callOn, callerOf, presented, issue, renew, listWithoutKey, forge }) => {
+    const asRoot = callOn(leader, callerOf(presented(await issue({ user: "root" }))));
+    const lines = [];
+    const audit = { record: (event: string, fields: object) => lines.push({ event, ...fields }) };
+    Object.assign(leader.service.context.access, { audit });
+    const [pair, old] = [await issue({}, asRoot), await listWithoutKey()];
+    await rejection(issue({ user: "nobody" }, asRoot));
+    await world.sleep(dueMs);
+    const renewed = await renew(pair, "web-1", leader);
+    for (const one of [renewed, old, old, await forge(old)]) await renew(one, "web-1", leader);
+    const [first, second, claimed] = [pair, renewed, old].map((one) => presented(one).serialNumber);
+    expect(lines.filter(({ event }) => event === "certificate")).toMatchObject([
+      { change: "issue", name: "shop", serial: first, user: "root", outcome: "ok" },
+      { change: "issue", name: "nobody", serial: null },
+      { change: "renew", name: "shop", serial: second, machine: "web-1", user: "shop" },
+      { change: "claim", name: "shop", serial: claimed },
+      { change: "contest", name: "shop", serial: claimed },
+    ]);
+  }));
+
 test("a password beside the certificate does not change whose certificate is renewed", () =>
   withOwnCa(async ({ world, leader, callOn, callerOf, presented, issue }) => {
     await changeRules(callOn(), [
