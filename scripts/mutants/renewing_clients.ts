@@ -104,7 +104,7 @@ export const renewingClientMutants: readonly Mutant[] = [
   }),
   testedMutant("an upgrade makes a guest permanent", "a short certificate of 0.7.0", {
     file: "src/service/access/certificate_claims.ts",
-    find: "renewsAfterClaim(lifetimeMs ?? 0)",
+    find: "renewsAfterClaim(lifetimeMs)",
     replace: "true",
   }),
 ];

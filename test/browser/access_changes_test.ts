@@ -16,7 +16,7 @@ test.skipIf(browserIsMissing !== null)(
     using root = clientOf(host);
     await addUsers(root);
     await host.ok(
-      "proa context export --for ada > ada.json && proa context export --for eve --days 5 --no-renew > eve.json",
+      "proa context export --for ada > ada.json && proa context export --for eve --days 5 > eve.json",
     );
     using ada = clientOf(host, { credentials: { user: "ada", password: "pw" } });
     await withPage("about:blank", async (page) => {
@@ -71,7 +71,7 @@ async function listsAccess(page: Page, token: string): Promise<void> {
     "app read and write prefix app/ read key motd 1",
   ]);
   expect(await rowsOf("Certificates")).toContainEqual(expect.stringMatching(/^ada [\dA-F]+ \d{4}-\S+ \S+ valid/));
-  expect((await rowsOf("Certificates"))[0]).toMatch(/^eve .* expires in \d days never/);
+  expect((await rowsOf("Certificates"))[0]).toMatch(/^eve .* expires in \d days not seen/);
   expect(await textsOf(page.locator("main .head .command"))).toEqual(
     ["auth status", "user ls", "role ls", "cert ls", "token ls"].map((words) =>
       expect.stringMatching(`^proa ${words} --cluster-id [\\w-]+$`),

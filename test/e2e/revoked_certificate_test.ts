@@ -53,7 +53,8 @@ test(
     expect(findings.filter(({ name }) => name === "certificates")).toMatchObject([
       { severity: "critical", here: true },
     ]);
-    const advice = new RegExp(`^advice .* ${kept?.serial} of ada has no successor.*--for ada`, "m");
+    await a.ok("proa context export secret.json --for ada --days 2");
+    const advice = /^advice .* of ada has no successor.*--for ada/m;
     await until("the doctor has the list", async () => advice.test((await b.run("proa doctor")).stdout));
 
     await b.ok(`cp -r ${pki} copy && proa cert revoke ${pki}/root.crt && proa get k`);
@@ -67,7 +68,7 @@ test(
     await c.fails(`proa get k --context lost -e ${a.service}`, 8, "was revoked");
     const list = await c.ok(`proa cert ls --context kept -e ${a.service}`);
     expect(list).toMatch(new RegExp(`${lost?.serial}\\s+ada\\s.*revoked`));
-    expect(list).toMatch(new RegExp(`${kept?.serial}\\s+ada\\s.*expiring`));
+    expect(list).toMatch(new RegExp(`${kept?.serial}\\s+ada\\s.*valid`));
   }),
 );
 

@@ -314,14 +314,23 @@ test("only a machine that has missed its renewal is reported", () =>
   }));
 
 test("a key that a context uses hides the expiry of no other key of its user", () =>
-  withOwnCa(async ({ presented, issue, update, list }) => {
+  withOwnCa(async ({ world, presented, issue, update, list }) => {
     const expiring = async () => (await list()).expiring.map(({ serial }) => serial);
     const [secret, replaced] = [await issue(), await issue({ renewable: false })];
     await update(replaced, "web-1");
     await update(await issue({ lifetime_ms: certificateLifetimeMsDefault }), "web-1");
+    await world.sleep(0.8 * lifetimeMs);
     expect(await expiring()).toEqual([presented(secret).serialNumber]);
     await issue({ lifetime_ms: certificateLifetimeMsDefault }); // the next secret
     expect(await expiring()).toEqual([]);
+  }));
+
+test("a non-renewable certificate is reported only in the last quarter of its lifetime", () =>
+  withOwnCa(async ({ world, issue, list }) => {
+    await issue({ renewable: false });
+    expect((await list()).expiring).toEqual([]);
+    await world.sleep(0.8 * lifetimeMs);
+    expect((await list()).expiring).toHaveLength(1);
   }));
 
 test("the digest is the same on all nodes, and changes when a certificate is due", () =>

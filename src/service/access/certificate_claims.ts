@@ -58,7 +58,9 @@ function recordAfterClaim(context: ServiceContext, certificate: ClientCertificat
   const isOpen = keyOf(record) === undefined && record.lifetimeMs === undefined;
   if (!isAccepted || !isOpen || record.expiresAt !== expiresAt || record.ca !== signer) return null;
   const lifetimeMs = lifetimeOf(serial, certificate);
-  return { ...record, keyId, lifetimeMs: renewsAfterClaim(lifetimeMs ?? 0) ? lifetimeMs : null, isClaimed: true };
+  const isFixed = lifetimeMs !== null && !renewsAfterClaim(lifetimeMs);
+  const lifetime = isFixed ? { lifetimeMs: null, fixedLifetimeMs: lifetimeMs } : { lifetimeMs };
+  return { ...record, keyId, ...lifetime, isClaimed: true };
 }
 
 /** Whether no rotation runs, and the cluster knows of no disk outside it that has the key of its CA. */

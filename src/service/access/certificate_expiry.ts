@@ -21,7 +21,7 @@ const reportedAfterExpiryMs = 7 * dayMs;
  * The listed certificates without a successor, the earliest expiry first. A successor is a certificate of the same user
  * that lasts longer and that no context uses. A context replaces only the certificate that it had before.
  * `expiresAt` is no later than the end of the CA. The certificates of the hosts do not count, because their nodes renew them.
- * A certificate that a machine renews counts only once a machine has missed its renewal.
+ * A certificate that a machine renews counts only once a machine has missed its renewal, and a non-renewable one only near its end.
  */
 export function withoutSuccessor({
   node: { records },
@@ -45,6 +45,7 @@ export function withoutSuccessor({
   return dated
     .flatMap((one): DatedCertificate | [] => {
       if (one.machines?.length === 0) return [];
+      if (one.lifetimeMs === null && !isOverdue(one.expiresAt - now, one.fixedLifetimeMs ?? Infinity)) return [];
       if (!isRenewable(one) || one.machines === undefined) return last.has(one) ? one : [];
       const missed = one.machines
         .map(withCaEnd)

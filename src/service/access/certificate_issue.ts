@@ -84,6 +84,7 @@ async function tryToIssue(call: Call, request: Json<"certificateRequest">): Prom
     ca: ca.keyId,
     keyId,
     lifetimeMs: renewable ? lifetimeMs : null,
+    ...(!renewable && { fixedLifetimeMs: lifetimeMs }),
   };
   if (ownCasOf(context) !== cas) return null;
   const certificate = withChain(context, leaf);

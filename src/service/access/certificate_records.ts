@@ -46,6 +46,8 @@ export interface StoredCertificate extends Serial {
   readonly admittedKey?: string;
   /** The lifetime of each renewal. Null if the certificate must not be renewed. Format (0.7.0): the record lacks it. */
   readonly lifetimeMs?: number | null;
+  /** If `lifetimeMs` is null because access is meant to end: the lifetime that the certificate was issued with. */
+  readonly fixedLifetimeMs?: number;
   /** Set if `keyId` is the key of the first client that presented the certificate, and no administrator has confirmed it. */
   readonly isClaimed?: true;
   /** Set if clients have presented the certificate with different keys. */
