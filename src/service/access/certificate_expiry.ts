@@ -1,6 +1,12 @@
 /** Finds the client certificates whose expiry ends a user's access. The doctor, the metric and the dashboard share this rule. */
 import type { ServiceContext } from "../context.ts";
-import { isRenewable, issuedIn, revocationOf, type StoredCertificate } from "./certificate_records.ts";
+import {
+  isRenewable,
+  issuedIn,
+  reportedAfterExpiryMs,
+  revocationOf,
+  type StoredCertificate,
+} from "./certificate_records.ts";
 import type { Cryptography } from "../join/cryptography.ts";
 import { authorityIn, type Records, rotationIn } from "../join/join_records.ts";
 import { isOverdue } from "../../net/tls/member_certificate.ts";
@@ -13,14 +19,11 @@ type DatedCertificate = StoredCertificate & {
   readonly missedBy?: readonly string[];
 };
 
-const dayMs = 86_400_000;
-/** An alert must not resolve at the moment at which the application fails. */
-const reportedAfterExpiryMs = 7 * dayMs;
-
 /**
  * The listed certificates without a successor, the earliest expiry first. A successor is a certificate of the same user
  * that lasts longer and that no context uses. A context replaces only the certificate that it had before.
  * `expiresAt` is no later than the end of the CA. The certificates of the hosts do not count, because their nodes renew them.
+ * It is the time at which the first client loses access. Other certificates of the key may last longer: see `endTest`.
  * A certificate that a machine renews counts only once a machine has missed its renewal, and a non-renewable one only near its end.
  */
 export function withoutSuccessor({

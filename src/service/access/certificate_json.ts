@@ -3,6 +3,7 @@ import type { Json } from "../../api/types.ts";
 import { isoText } from "../../lib/moment.ts";
 import { renewedSerial } from "../../net/tls/serial_number.ts";
 import type { ServiceContext } from "../context.ts";
+import { hasAccess } from "./certificate_machines.ts";
 import { isRenewable, lastExpiryOf, type StoredCertificate } from "./certificate_records.ts";
 import { ownCasOf } from "./own_cas.ts";
 
@@ -14,9 +15,9 @@ export function certificateJson(
   const { name = null, issuer = null, expiresAt, revokedAt, renewedAt, lifetimeMs, isContested } = certificate;
   const cas = ownCasOf(context);
   const timeOf = (ms: number | undefined): string | null => (ms === undefined ? null : isoText(ms));
-  const now = context.platform.wallTime();
+  const state = { cas: cas.map(({ keyId }) => keyId), now: context.platform.wallTime() };
   const machines = (certificate.machines ?? [])
-    .filter((machine) => machine.expiresAt >= now && cas.some(({ keyId }) => keyId === machine.ca))
+    .filter((machine) => hasAccess(machine, state))
     .map(({ name, ca, expiresAt }) => ({ name, expires_at: isoText(expiresAt), old_ca: ca !== cas[0]?.keyId }));
   return {
     serial: newestSerialOf(certificate),

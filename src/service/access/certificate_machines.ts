@@ -5,12 +5,14 @@
 import { crc32 } from "../../lib/checksum.ts";
 import { otherMachines } from "../../lib/rotation_advice.ts";
 import type { Records } from "../join/join_records.ts";
-import { issuedIn, type Machine, type StoredCertificate } from "./certificate_records.ts";
+import { issuedIn, type Machine, reportedAfterExpiryMs, type StoredCertificate } from "./certificate_records.ts";
 
 /** For one record. */
 export const machinesMax = 100;
 /** For all records together. */
 export const machinesBytesMax = 128 * 1024;
+/** For one record: the machines that have lost access, and are kept to be reported. */
+const lapsedMax = 3;
 const nameLengthMax = 64;
 
 /** A name that is short, and safe in a terminal. Different texts keep different names. */
@@ -30,13 +32,21 @@ export interface MachineState {
 /** Returns `record` itself unless `presented` is news. An entry only advances, so that no client can cause endless writes. */
 export function withMachine(record: StoredCertificate, presented: Machine, state: MachineState): StoredCertificate {
   const { cas, now } = state;
-  const machines = (record.machines ?? []).filter(({ ca, expiresAt }) => expiresAt >= now && cas.includes(ca));
+  const machines = (record.machines ?? []).filter((one) => hasAccess(one, state));
   const own = machines.find(({ name }) => name === presented.name);
   const hasEntry = own !== undefined || hasRoom(machines, presented, state);
   const entry = hasEntry ? presented : { ...presented, name: otherMachines };
   const known = hasEntry ? own : machines.find(({ name, ca }) => name === otherMachines && ca === presented.ca);
   if (known !== undefined && !advances(entry, known, cas)) return record;
-  return { ...record, machines: [...machines.filter((one) => one !== known), entry] };
+  const lapsed = (record.machines ?? [])
+    .filter((one) => !hasAccess(one, state) && one.name !== entry.name && one.expiresAt >= now - reportedAfterExpiryMs)
+    .slice(-lapsedMax);
+  return { ...record, machines: [...lapsed, ...machines.filter((one) => one !== known), entry] };
+}
+
+/** Whether the cluster still accepts the certificate that the machine has last presented. */
+export function hasAccess({ ca, expiresAt }: Machine, { cas, now }: Pick<MachineState, "cas" | "now">): boolean {
+  return expiresAt >= now && cas.includes(ca);
 }
 
 function hasRoom(machines: readonly Machine[], added: Machine, { records }: MachineState): boolean {

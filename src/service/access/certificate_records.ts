@@ -20,6 +20,9 @@ export const certificatesMax = 1000;
 /** No certificate is added once the unrevoked ones have this size, so that revocations have room whatever the names are. */
 export const issuedBytesMax = 512 * 1024;
 
+/** An alert must not resolve at the moment at which the application fails. */
+export const reportedAfterExpiryMs = 7 * 86_400_000;
+
 /** Times are in milliseconds since 1970. Of a certificate that was revoked by its number alone, little else is known. */
 export interface StoredCertificate extends Serial {
   /** The common name of the issuer, or an empty string. If it is unknown, the serial number counts for every issuer. */
@@ -142,6 +145,11 @@ export function recordOf(
 export function recordsOfKey(records: Records, keyId: string): readonly StoredCertificate[] {
   const { issuedByKey, revokedByKey } = parse(records);
   return [...(revokedByKey.get(keyId) ?? []), ...(issuedByKey.get(keyId) ?? [])];
+}
+
+/** Whether the key is on the disk of a present or former host. */
+export function isHostKey(records: Records, keyId: string): boolean {
+  return recordsOfKey(records, keyId).some(({ host }) => host !== undefined);
 }
 
 /** Whether the record stands for the certificate with this number: as the first one, or as a renewal. */

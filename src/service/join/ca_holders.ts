@@ -1,5 +1,7 @@
 /** Finds the listed clients that the end of a CA would lock out. A client that is not listed is unknown to the cluster. */
+import { hasAccess, type MachineState } from "../access/certificate_machines.ts";
 import { issuedIn, lastExpiryOf, revocationOf, type StoredCertificate } from "../access/certificate_records.ts";
+import { ownCasOf } from "../access/own_cas.ts";
 import type { ServiceContext } from "../context.ts";
 import type { Records } from "./join_records.ts";
 
@@ -15,11 +17,13 @@ export interface Holder {
 const unrevokedCache = new WeakMap<Records, readonly StoredCertificate[]>();
 
 /** The holders of the CA with the key id `ca`, in the order of their records. */
-export function holdersOf({ node, access: { rules }, platform }: ServiceContext, ca: string): readonly Holder[] {
-  const now = platform.wallTime();
+export function holdersOf(context: ServiceContext, ca: string): readonly Holder[] {
+  const { node, access, platform } = context;
+  const { rules } = access;
+  const state = { cas: ownCasOf(context).map(({ keyId }) => keyId), now: platform.wallTime() };
   return unrevokedIn(node.records)
     .filter(({ name = "" }) => !rules.enabled || rules.users.has(name))
-    .flatMap((certificate) => holdersOfKey(certificate, ca, now));
+    .flatMap((certificate) => holdersOfKey(certificate, ca, state));
 }
 
 /** Whether any listed certificate is in a context that renews it. */
@@ -33,10 +37,14 @@ function unrevokedIn(records: Records): readonly StoredCertificate[] {
   );
 }
 
-function holdersOfKey(certificate: StoredCertificate, ca: string, now: number): readonly Holder[] {
+function holdersOfKey(
+  certificate: StoredCertificate,
+  ca: string,
+  state: Pick<MachineState, "cas" | "now">,
+): readonly Holder[] {
   const { machines, host } = certificate;
   const expiresAt = certificate.expiresAt === undefined ? -Infinity : lastExpiryOf(certificate);
-  const valid = machines?.filter((machine) => machine.expiresAt >= now) ?? [];
+  const valid = machines?.filter((machine) => hasAccess(machine, state)) ?? [];
   if (valid.length > 0)
     return valid
       .filter((machine) => machine.ca === ca)
@@ -44,5 +52,5 @@ function holdersOfKey(certificate: StoredCertificate, ca: string, now: number): 
   // A node renews the certificate of its host.
   if (host !== undefined) return [];
   // This includes a renewal that a machine has saved, and has not presented before its previous certificate expired.
-  return certificate.ca === ca && expiresAt >= now ? [{ certificate, machine: null, expiresAt }] : [];
+  return certificate.ca === ca && expiresAt >= state.now ? [{ certificate, machine: null, expiresAt }] : [];
 }
