@@ -9,7 +9,13 @@ import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
 import { caRecord } from "../join/join_records.ts";
 import { leftBy, withMachine } from "./certificate_machines.ts";
-import { isRenewable, lastExpiryOf, type RenewableCertificate, type StoredCertificate } from "./certificate_records.ts";
+import {
+  isHostKey,
+  isRenewable,
+  lastExpiryOf,
+  type RenewableCertificate,
+  type StoredCertificate,
+} from "./certificate_records.ts";
 import { ownCasOf, signerOf } from "./own_cas.ts";
 import { validRecordOf } from "./valid_record.ts";
 import { backdateMs } from "../../net/tls/issue_time.ts";
@@ -47,6 +53,8 @@ export function renewalStep(context: ServiceContext, request: RenewalRequest): R
   if (signer === null || newestCa === undefined) return { kind: "none" };
   const record = validRecordOf(context, certificate);
   if (record === null) return { kind: "none" };
+  // An old disk has this key, and must not decide for which machines a rotation waits.
+  if (cas.length > 1 && isHostKey(records, certificate.keyId)) return { kind: "none" };
 
   // The holder of a recorded key and of the CA key can give a certificate any expiry.
   const expiresAt = Math.min(certificate.expiresAt, lastExpiryOf(record));

@@ -16,7 +16,7 @@ import type { ServicePlatform } from "../platform.ts";
 import { limitedCertificate, unvouchedRequest } from "./access_errors.ts";
 import { type CaTrust, isMemberCertificate } from "./ca_trust.ts";
 import type { Credentials } from "./caller.ts";
-import { lastExpiryOf, recordsOfKey } from "./certificate_records.ts";
+import { isHostKey, lastExpiryOf } from "./certificate_records.ts";
 import { withVoucher } from "./forwarded_certificates.ts";
 import { validRecordOf } from "./valid_record.ts";
 import { hasCertificate } from "../join/adoption_records.ts";
@@ -77,9 +77,7 @@ export class RotationGuard {
     const { records } = this.node;
     const record = validRecordOf({ node: this.node, platform: this.platform }, certificate);
     if (record === null) return -Infinity;
-    return recordsOfKey(records, certificate.keyId).some(({ host }) => host !== undefined)
-      ? -Infinity
-      : lastExpiryOf(record);
+    return isHostKey(records, certificate.keyId) ? -Infinity : lastExpiryOf(record);
   }
 
   /** Null unless a guarded rotation is in progress. */
