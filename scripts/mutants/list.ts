@@ -4,6 +4,7 @@ import { levelMutants } from "./levels.ts";
 import { answersMutants } from "./answers.ts";
 import { clientMutants } from "./clients.ts";
 import { certificateMutants } from "./certificates.ts";
+import { certificateListMutants } from "./certificate_list.ts";
 import { renewalRecordMutants } from "./renewal_records.ts";
 import { contextMutants } from "./contexts.ts";
 import { datagramsMutants } from "./datagrams.ts";
@@ -73,6 +74,7 @@ export const mutants: readonly Mutant[] = [
   ...transactionsMutants,
   ...usersMutants,
   ...certificateMutants,
+  ...certificateListMutants,
   ...renewalRecordMutants,
   ...rotationGuardMutants,
   ...expiryMutants,

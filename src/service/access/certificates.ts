@@ -13,7 +13,7 @@ import { groupZero } from "../group.ts";
 import { authorityIn, type Records } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
 import { withoutSuccessor } from "./certificate_expiry.ts";
-import { certificateJson, nodeOf } from "./certificate_json.ts";
+import { certificateJson, newestSerialOf, nodeOf } from "./certificate_json.ts";
 import { storeListed } from "./certificate_list.ts";
 import { chainOf, findBySerial, findLeaf, identitiesIn } from "./certificate_lookup.ts";
 import {
@@ -38,6 +38,7 @@ import {
 import { lifetimeOf, recordsKeys } from "./certificate_renewal.ts";
 import { canVouch } from "./certificate_vouching.ts";
 import { rejectIfOlderThanRemoval } from "./listing_after_removal.ts";
+import { allowForLostRenewals } from "./lost_renewals.ts";
 import { certificateIdsOf } from "./revoked_certificates.ts";
 import { rotationCommand } from "../../lib/rotation_advice.ts";
 import { backdateMs } from "../../net/tls/issue_time.ts";
@@ -55,12 +56,16 @@ export const listCertificates = operation({
   need: "limitedRoot",
   async run(call): Promise<Json<"clientCertificates">> {
     const { context } = call;
-    const records = await newestRecords(call);
+    await newestRecords(call);
+    await allowForLostRenewals(call);
+    const { records } = context.node;
     const hasEnded = endTestOf(context, records);
     const jsonOf = (certificate: StoredCertificate): Certificate => certificateJson(certificate, context);
     const certificates = knownIn(records).filter((certificate) => !hasEnded(certificate));
     const warnedUntil = context.platform.wallTime() + expiryWarningMs;
-    const expiring = withoutSuccessor(context).filter(({ expiresAt }) => expiresAt < warnedUntil);
+    const expiring = withoutSuccessor(context)
+      .filter(({ expiresAt }) => expiresAt < warnedUntil)
+      .map((one) => without(one, "mayLastUntil")); // a client that has not renewed ends at the recorded expiry
     const isEmpty = certificates.length + expiring.length === 0;
     return { certificates: certificates.map(jsonOf), ...(!isEmpty && { expiring: expiring.map(jsonOf) }) };
   },
@@ -91,7 +96,7 @@ interface Listing {
 const storeIssued = operation<Listing, Certificate>({
   action: adding,
   need: "root",
-  audit: ({ described: { serial, name = null } }) => ({ event: "certificate", change: "add", serial, name }),
+  audit: ({ described }) => ({ event: "certificate", change: "add", ...auditFieldsOf(described) }),
   async run(call, { described, leaf, ofHost }) {
     const { context } = call;
     for (;;) {
@@ -182,7 +187,7 @@ function remainingAccess(
     .filter(
       (one) => one.name === name && one.revokedAt === undefined && !hasEnded(one) && !isSameCertificate(one, revoked),
     )
-    .map(({ serial }) => serial);
+    .map(newestSerialOf);
   return { password: rules.enabled && (rules.users.get(name)?.digest.length ?? 0) > 0, certificates, anonymous };
 }
 
@@ -218,7 +223,7 @@ function targetOfPem(context: ServiceContext, known: readonly StoredCertificate[
 const storeRevoked = operation<StoredCertificate, Certificate>({
   action: revoking,
   need: "root",
-  audit: ({ serial, name = null }) => ({ event: "certificate", change: "revoke", serial, name }),
+  audit: (certificate) => ({ event: "certificate", change: "revoke", ...auditFieldsOf(certificate) }),
   async run(call, certificate) {
     const { context } = call;
     rejectLockout(call, certificate);
@@ -345,6 +350,10 @@ function leadsToTrustedCa(
   return identitiesIn(trustedCas(), cryptography).some((ca) =>
     chain.some((link) => cryptography.hasSigned(ca.pem, link)),
   );
+}
+
+function auditFieldsOf(certificate: StoredCertificate): { readonly serial: string; readonly name: string | null } {
+  return { serial: newestSerialOf(certificate), name: certificate.name ?? null };
 }
 
 function endTestOf({ platform }: ServiceContext, records: Records): (certificate: StoredCertificate) => boolean {
