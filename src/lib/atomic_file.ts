@@ -147,7 +147,7 @@ export class AtomicFile {
   close(): void {
     const { descriptor } = this;
     if (descriptor === null) return;
-    if (this.options.isVolatile !== true) this.attempt(() => fs.fsyncSync(descriptor));
+    if (this.options.isVolatile !== true) this.attempt(() => syncFile(descriptor, this.target.temporary));
     this.descriptor = null;
     this.attempt(() => fs.closeSync(descriptor));
   }
@@ -300,8 +300,10 @@ function renameOver(temporary: string, path: string): void {
 
 /** Windows cannot open a directory. */
 const canSyncDirectories = sep === "/";
+/** Under `node --permission`, the calls that change a file through its descriptor fail with this code. */
+const sandboxCode = "ERR_ACCESS_DENIED";
 /** Some file systems cannot sync a directory, and a user may have just removed it. Only internal files fail for that. */
-const toleratedSyncCodes = ["EINVAL", "ENOTSUP", "EBADF", "ENOENT"];
+const toleratedSyncCodes = ["EINVAL", "ENOTSUP", "EBADF", "ENOENT", sandboxCode];
 
 /** A user may be allowed to write a directory but not to open it. The file is in place by then, so that is no error. */
 function syncsDirectory({ path }: Target, { isVolatile, isInternal }: FileOptions): boolean {
@@ -312,6 +314,12 @@ function syncsDirectory({ path }: Target, { isVolatile, isInternal }: FileOption
 /** A rename is durable only after its directory is synced. */
 export function syncDirectory(directory: string): void {
   if (canSyncDirectories) syncPath(directory, "r");
+}
+
+/** Where `fsync` is denied, a synchronous write of the same content makes the file durable. */
+function syncFile(descriptor: number, path: string): void {
+  if (orNull(() => void fs.fsyncSync(descriptor), sandboxCode) === null)
+    fs.writeFileSync(path, fs.readFileSync(path), { flag: "rs+" });
 }
 
 function syncPath(path: string, flags: "r" | "r+"): void {
