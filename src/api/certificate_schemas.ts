@@ -35,6 +35,7 @@ export const clientContext = z.strictObject({
   digest: text.describe("changes when this response would"),
   endpoints: z.array(text).describe("the client addresses of the members"),
   ca: text.nullable().describe("the CAs that the client must trust, in PEM; null unless the cluster has its own CA"),
+  ended_cas: z.array(text).describe("the key ids of the cluster's former CAs, which the client should no longer trust"),
   certificate: text.nullable().describe("the renewed certificate and its chain, in PEM; null if none is due"),
   renew_in_ms: number
     .nullable()

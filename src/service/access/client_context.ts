@@ -5,7 +5,7 @@ import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { type Call, catchUp } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
-import { caRecord } from "../join/join_records.ts";
+import { authorityIn, caRecord } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
 import { auditChange } from "./audit.ts";
 import { claimKey } from "./certificate_claims.ts";
@@ -43,6 +43,7 @@ export const updateContext = operation<Json<"contextRequest">, Json<"clientConte
       digest: contextDigest(context, certificate),
       endpoints: context.node.servers.map(({ service }) => scheme + service),
       ca: cas.length === 0 ? null : trustedText(cas),
+      ended_cas: [...(authorityIn(context.node.records)?.ended ?? [])],
       certificate: successor?.certificate ?? null,
       renew_in_ms: dueAt === null ? null : Math.max(0, Math.ceil(dueAt - context.platform.wallTime())),
     };
