@@ -40,6 +40,21 @@ export const contextMutants: readonly Mutant[] = [
     find: "const chosen = original ?? largest;",
     replace: "const chosen = largest;",
   }),
+  found("clones of a disk count as one machine", [keeperTests, "each host name"], {
+    file: keeper,
+    find: "return isKept ? saved : this.host + suffix;",
+    replace: "return saved || this.host + suffix;",
+  }),
+  found("a context for one node gains the others", [keeperTests, "names one node"], {
+    file: "src/client/context/refresh.ts",
+    find: "source.isCertain && follows ?",
+    replace: "source.isCertain ?",
+  }),
+  found("a CA that was never the cluster's is dropped", [commandTests, "CA of a proxy"], {
+    file: "src/client/context/refresh.ts",
+    find: "const blocks = [...present, ...kept];",
+    replace: "const blocks = present;",
+  }),
   found("the new certificate is never presented", [commandTests, "renewed on each runtime"], {
     file: keeper,
     find: "for (const isFirst of [true, false])",

@@ -89,8 +89,8 @@ export const renewingClientMutants: readonly Mutant[] = [
   }),
   renewalMutant("a context keeps its first endpoints", {
     file: "src/client/context/refresh.ts",
-    find: "const followed = source.isCertain ?",
-    replace: "const followed = false ?",
+    find: "source.isCertain && follows ?",
+    replace: "false ?",
   }),
   renewalMutant("a record keeps every certificate of a machine", {
     file: "src/service/access/certificate_machines.ts",

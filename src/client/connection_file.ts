@@ -12,6 +12,8 @@ export interface Connection {
   /** The default name of the context. */
   readonly name: string;
   readonly endpoints: readonly string[];
+  /** Those of `endpoints` that are addresses of members, unlike a proxy. Format (0.7.0): the file lacks them. */
+  readonly members?: readonly string[] | undefined;
   readonly space?: string | undefined;
   readonly user?: string | undefined;
   readonly password?: string | undefined;
@@ -30,8 +32,8 @@ const pathLengthMax = 260;
 const pemBlock = /-----BEGIN [^]*?-----END [A-Z0-9 ]+-----/;
 
 export function connectionText(connection: Connection): string {
-  const { name, endpoints, space, user, password, ca, cert, key, renewable } = connection;
-  const fields = { format, version, name, endpoints, space, user, password, ca, cert, key, renewable };
+  const { name, endpoints, members, space, user, password, ca, cert, key, renewable } = connection;
+  const fields = { format, version, name, endpoints, members, space, user, password, ca, cert, key, renewable };
   return `${JSON.stringify(fields, null, 2)}\n`;
 }
 
@@ -61,9 +63,11 @@ export function parseConnection(text: string, action: string): Connection {
     throw invalid(`"${name}" must be ${expected}`);
   };
   const pem = (name: string): string | undefined => field(name, "PEM text", (value) => pemBlock.test(value));
+  const { members } = fields;
   const connection = {
     name: field("name", contextNameRule, isContextName) ?? "proa",
     endpoints: endpointsIn(fields["endpoints"], invalid),
+    members: Array.isArray(members) && members.every((each) => typeof each === "string") ? members : undefined,
     space: field("space", "the name of a space", isSpaceName),
     user: field("user", "the name of a user", (value) => /^[^:\p{Cc}]+$/u.test(value)),
     password: field("password", "a string", () => true),

@@ -9,7 +9,7 @@ import { hasSecureScheme, listsEndpoint, readClientEndpoint } from "../api/endpo
 import { secretsIn } from "../lib/secrets.ts";
 import { unsetCommand } from "../lib/shell_quote.ts";
 import type { InlinePem } from "../net/tls/credentials.ts";
-import { type ContextState, stateFileName, stateIn } from "./context/state.ts";
+import { type ContextState, shortHash, stateFileName, stateIn } from "./context/state.ts";
 import { parseConnection } from "./connection_file.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -68,7 +68,7 @@ export function withContext(given: ConnectionSettings, { env, name }: ContextReq
   const all = readContexts(env);
   const context = requested ?? all.current;
   if (context === null) return given;
-  const saved = contextNamed(all, context);
+  const saved = withChangedFiles(contextNamed(all, context), readContextState({ env, name: context }));
   if (requested === null && !isSameCluster(given, saved, { env, name: context })) return given;
   const settings = overriding(given, saved);
   const hasSavedFiles = (["ca", "cert", "key"] as const).every((field) => settings[field] === saved[field]);
@@ -177,6 +177,19 @@ export function readContextState({ env, name }: ContextPlace): ContextState | nu
   const file = contextsFile(env);
   const bytes = file === null ? null : orNull(() => readFileSync(join(contextDirectory(file, name), stateFileName)));
   return bytes && stateIn(parseJson(bytes));
+}
+
+/** `saved` with each file of the user's that has changed since the context replaced it with a newer copy. */
+export function withChangedFiles(saved: SavedContext, state: ContextState | null): SavedContext {
+  const changed = (state?.substitutions ?? []).filter(
+    ({ field, path, hash, copy }) => saved[field] === copy && (hashOfFile(path) ?? hash) !== hash,
+  );
+  return { ...saved, ...Object.fromEntries(changed.map(({ field, path }) => [field, path])) };
+}
+
+/** Null if the file cannot be read. */
+export function hashOfFile(path: string): string | null {
+  return orNull(() => shortHash(readFileSync(path, "latin1")));
 }
 
 /** The password and token in the environment, and `user`, which may be `name:password`. */

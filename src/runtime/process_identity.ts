@@ -17,6 +17,7 @@ declare const Deno:
   | undefined;
 
 let identity: ProcessIdentity | undefined;
+let user: string | null | undefined;
 
 /** Never throws, and never makes Deno prompt for a permission. */
 export function processIdentity(): ProcessIdentity {
@@ -30,7 +31,10 @@ export function processIdentity(): ProcessIdentity {
   };
   return (identity ??= {
     host: ask(hostname),
-    user: ask(userName),
+    // Every command reads the host name, and the user may take a request to a directory service.
+    get user() {
+      return (user ??= ask(userName));
+    },
     command: ask(() => basename(process.argv[1] ?? "")),
     pid: process.pid,
   });

@@ -105,7 +105,8 @@ test("imports UTF-16 with CRLF, keeps the key private, and deletes it with the c
     expect((await proa(["context", "import", "-", "--replace"], { env, stdin: plain })).status).toBe(0);
     expect(existsSync(key)).toBe(false);
     expect((await proa(["context", "rm", "Other"], { env })).status).toBe(0);
-    expect(readdirSync(join(HOME, ".config/proa/contexts"))).toEqual([]);
+    const left = readdirSync(join(HOME, ".config/proa/contexts"), { recursive: true });
+    expect(left).toEqual(["ada@proa", join("ada@proa", ".state.json")]);
   }));
 
 test("PROA_CONNECTION never falls back to another cluster, and local commands ignore it", () =>
@@ -167,13 +168,16 @@ test("rejects an invalid file with the reason", () => {
   expect(parseConnection(changed({ later: true }), "file")).toEqual(connection);
 });
 
+/** An import tries its endpoints, so a letter stands for a closed port of this machine. */
+const endpointOf = (letter: string): string => `https://127.0.0.1:1/${letter}`;
+
 test("a replacement renews only a context of the same cluster, and keeps its space and the current context", () =>
   inTempDirectory(async (HOME) => {
     const run = commandsWith({ cwd: HOME, env: { HOME } });
     const saved = () => readContexts({ HOME });
     const replace = (changes: Partial<typeof connection>, flags = ""): Promise<string> =>
       run(`proa context import - --replace ${flags}`, connectionText({ ...connection, space: undefined, ...changes }));
-    const hosts = (names: string) => ({ endpoints: names.split("").map((name) => `https://${name}:5001`) });
+    const hosts = (names: string) => ({ endpoints: names.split("").map((name) => endpointOf(name)) });
     const otherCa = { ca: undefined, cert: undefined, key: undefined, user: "ada" };
     await replace({ ...hosts("abc"), space: "shop" });
     await replace(hosts("xyz"), "--name staging");
@@ -204,7 +208,7 @@ test("a replacement renews only a context of the same cluster, and keeps its spa
 test("an import never installs an expired certificate, or an older one of the same key", () =>
   inTempDirectory(async (HOME) => {
     const run = commandsWith({ cwd: HOME, env: { HOME } });
-    const ca = await newAuthority("ca");
+    let ca = await newAuthority("ca");
     const fileOf = async (key: string, [from, until]: readonly number[], host: string): Promise<typeof connection> => {
       const [start, end] = [from, until].map((days) => new Date(Date.now() + days * 86_400_000));
       const request = {
@@ -213,7 +217,7 @@ test("an import never installs an expired certificate, or an older one of the sa
         validity: { from: start, until: end },
       } as const;
       const cert = await signPublicKey(ca, publicKeyOf(key), request);
-      return { name: "ada", endpoints: [`https://${host}:5001`], ca: ca.cert, cert, key, renewable: true };
+      return { name: "ada", endpoints: [endpointOf(host)], ca: ca.cert, cert, key, renewable: true };
     };
     const replace = (file: typeof connection) => run("proa context import - --replace", connectionText(file));
     const saved = () => {
@@ -227,7 +231,7 @@ test("an import never installs an expired certificate, or an older one of the sa
 
     expect(await replace(renewed)).toContain("(renewable)");
     const repeated = await replace(first);
-    expect(repeated).toContain("keeps its newer certificate");
+    expect(repeated).toContain("keeps its certificate");
     expect(repeated).not.toContain("revoke");
     expect(await replace(await fileOf(otherKey, [-2, -1], "b"))).toEndWith("exit 8");
     expect(renewed).toMatchObject(saved());
@@ -238,6 +242,10 @@ test("an import never installs an expired certificate, or an older one of the sa
     expect(await replace(other)).toContain(revocation(renewed));
     expect(other).toMatchObject(saved());
     expect(await run("proa context rm ada --yes")).toContain(revocation(other));
+
+    await replace(other);
+    ca = await newAuthority("ca");
+    expect(await replace(await fileOf(key, [-1, 1], "b")), "its CA has ended").not.toContain("revoke");
   }));
 
 test("the contexts of different users have different names", () => {

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { Client } from "../../src/client/client.ts";
 import { ContextKeeper } from "../../src/client/context/keeper.ts";
-import { endpointsFor, resemblesMember } from "../../src/client/context/members.ts";
+import { endpointsFor, listsMembers } from "../../src/client/context/members.ts";
 import { sourceAmong } from "../../src/client/context/source.ts";
 import type { ContextChange, ContextStorage, StoredContext } from "../../src/client/context/storage.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
@@ -24,9 +24,12 @@ class Machine implements ContextStorage {
   clockOffsetMs = 0;
   /** Delays each HTTP request. */
   delayMs = 0;
+  host: string | null = "web-1";
+  authorization: string | null = null;
   private readonly platform: Platform = {
     ...systemPlatform,
     wallTime: () => systemPlatform.wallTime() + this.clockOffsetMs,
+    identity: () => ({ host: this.host, user: null, command: null, pid: 1 }),
     fetch: async (url, request) => {
       this.requests.push(new URL(url).pathname);
       if (url.endsWith("/v1/context")) this.onAsk();
@@ -35,8 +38,8 @@ class Machine implements ContextStorage {
     },
   };
 
-  constructor(endpoints: readonly string[]) {
-    this.context = { endpoints, ca: null, cert: null, key: null, state: null };
+  constructor(endpoints: readonly string[], { isImported = true } = {}) {
+    this.context = { endpoints, ca: null, cert: null, key: null, state: null, isImported };
   }
 
   get askCount(): number {
@@ -79,7 +82,8 @@ class Machine implements ContextStorage {
   }
 
   private newKeeper(): ContextKeeper {
-    return new ContextKeeper({ storage: this, platform: this.platform, security: plainHttp, authorization: null });
+    const { platform, authorization } = this;
+    return new ContextKeeper({ storage: this, platform, security: plainHttp, authorization });
   }
 }
 
@@ -93,6 +97,45 @@ describe("a keeper", () => {
       machine.requests.length = 0;
       await machine.command();
       expect(machine.requests).toEqual(["/api/status"]);
+    }));
+
+  test("reports each host name once, and keeps the saved name where it may not read the host name", () =>
+    inVirtualTime(async ({ follower }) => {
+      const machine = new Machine([follower.endpoint]);
+      for (const host of ["image", "web-1", "image", null, "web-1"]) {
+        machine.host = host;
+        await machine.command();
+      }
+      expect(machine.context?.state?.handled_by).toEqual(["web-1-copy", "image-copy"]);
+      expect(machine.askCount).toBe(2);
+    }));
+
+  test("leaves a context that names one node as it is, and drops no endpoint for its silence", () =>
+    inVirtualTime(async ({ leader, follower, other }) => {
+      const silent = other.endpoint.replace(/^[^:]*/, "gone");
+      for (const [listed, gained] of [
+        [[follower.endpoint], []],
+        [[follower.endpoint, silent], []],
+        [[follower.endpoint, leader.endpoint, silent], [other.endpoint]],
+      ] as const) {
+        const machine = new Machine(listed, { isImported: false });
+        await machine.command();
+        expect(machine.askCount).toBe(1);
+        expect(machine.context?.endpoints).toEqual([...listed, ...gained]);
+      }
+    }));
+
+  test("pauses no other process because its own token is denied", () =>
+    inVirtualTime(async ({ client: admin, follower }) => {
+      await admin.admin.addUser({ name: "root", password: "root password", roles: ["root"] });
+      await admin.admin.setAuth(true);
+      const machine = new Machine([follower.endpoint]);
+      machine.authorization = "Bearer ended";
+      await machine.command().catch(() => undefined);
+      expect(machine.askCount).toBe(1);
+      machine.authorization = `Basic ${btoa("root:root password")}`;
+      await machine.command();
+      expect(machine.context?.endpoints).toHaveLength(3);
     }));
 
   test("allows more time after a failure, if the nodes have become slow", () =>
@@ -210,11 +253,9 @@ describe("the endpoints of a context", () => {
     expect(endpointsFor(["kv.example.org:5001"], membership)).toEqual(["kv.example.org:5001"]);
   });
 
-  test("count as a vanished member only in the form of a member", () => {
-    const others = ["10.0.0.2:5001", "10.0.0.9:6001", "203.0.113.7:5001", "kv.example.org:5001", "10.0.0.9:5001/proa"];
-    expect(["10.0.0.9:5001", ...others].filter((each) => resemblesMember(each, membership.present))).toEqual([
-      "10.0.0.9:5001",
-    ]);
+  test("stand for the cluster if they name several present or former members", () => {
+    expect(listsMembers(["10.0.0.1:5001", "10.0.0.2:5001"], membership)).toBe(true);
+    expect(listsMembers(["kv.example.org:5001", "10.0.0.2:5001"], membership)).toBe(false);
   });
 });
 

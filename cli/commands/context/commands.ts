@@ -79,6 +79,7 @@ const importFile = command({
   summary: "Save a connection file as the current context",
   description:
     "Copies the certificates to the configuration directory, so the file can be deleted afterwards. " +
+    "If the cluster responds, it notes that this machine uses the certificate. " +
     "Commands that use the context renew a renewable certificate, and save changes of the CA and the members.",
   args: { file: required(pathText, "a file from proa context export or its base64, or - for stdin") },
   options: {

@@ -1,6 +1,6 @@
 /** Gives a saved context its keeper. Every command loads this file, so the code that writes is loaded on first use. */
 import { accessSync, constants, existsSync, statSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { dirname } from "node:path";
 import process from "node:process";
 import { unlessFailed } from "../../lib/errors.ts";
 import { canonicalPath } from "../../lib/same_file.ts";
@@ -17,8 +17,10 @@ import {
   readContexts,
   readContextState,
   type Variables,
+  withChangedFiles,
 } from "../contexts.ts";
 import type { Authentication } from "../credentials.ts";
+import { isHostCertificate } from "../host_certificate.ts";
 import { ContextKeeper, type KeeperOptions } from "./keeper.ts";
 import { shortHash } from "./state.ts";
 import type { CertificateFacts, ContextChange, ContextStorage, StoredContext } from "./storage.ts";
@@ -36,7 +38,7 @@ export function withKeeper(
   if (file === null || !canWrite(file, contextDirectory(file, name))) return given;
   const storage = new ContextFiles(env, file, name);
   const paths = storage.read()?.paths;
-  if (paths === undefined || isOfNode(paths)) return given;
+  if (paths === undefined || isHostCertificate(paths.cert)) return given;
   const hasFiles = (paths.ca ?? paths.cert) !== null;
   const security = hasFiles ? new ClientFiles(() => keeper.context?.paths ?? paths) : given.security;
   const { authorization } = given;
@@ -62,12 +64,6 @@ function canWrite(file: string, directory: string): boolean {
   return !mayReadUserIds() || paths.every((path) => succeeds(() => accessSync(path, constants.W_OK)));
 }
 
-/** A node renews the certificate of root in its directory `pki`, and updates the context that uses it. */
-function isOfNode({ cert }: TlsPaths): boolean {
-  const member = cert !== null && basename(cert) === "root.crt" ? join(dirname(cert), "member.json") : null;
-  return member !== null && isPermitted({ name: "read", path: member }) && existsSync(member);
-}
-
 /** A process in another container seems to have ended, which only costs a second request. */
 function hasEnded(id: number): boolean {
   try {
@@ -80,6 +76,7 @@ function hasEnded(id: number): boolean {
 
 class ContextFiles implements ContextStorage {
   readonly copyId: string;
+  private readonly directory: string;
   readonly processes = { ownId: process.pid, hasEnded };
   private cached: { readonly fingerprint: string; readonly material: ClientMaterial } | null = null;
 
@@ -88,15 +85,17 @@ class ContextFiles implements ContextStorage {
     file: string,
     private readonly name: string,
   ) {
-    // The inode number tells a copied home directory from a shared one, whose path may differ from host to host.
+    this.directory = contextDirectory(file, name);
+    // The inode number tells apart the home directories of one host, even in containers that give them the same path.
     this.copyId = shortHash(`${orNull(() => statSync(dirname(file), { bigint: true }).ino) || file} ${name}`);
   }
 
   read(): StoredContext | null {
     // The state is written last. Read first, it never seems to describe a context that it does not.
     const state = readContextState({ env: this.env, name: this.name });
-    const saved = unlessFailed(() => readContexts(this.env))?.contexts.get(this.name);
-    if (saved === undefined) return null;
+    const listed = unlessFailed(() => readContexts(this.env))?.contexts.get(this.name);
+    if (listed === undefined) return null;
+    const saved = withChangedFiles(listed, state);
     // Deno throws for a path outside its permissions.
     const paths = orNull(() =>
       completePaths({ ca: saved.ca ?? null, cert: saved.cert ?? null, key: saved.key ?? null }),
@@ -104,7 +103,10 @@ class ContextFiles implements ContextStorage {
     const material = paths && orNull(() => unlessFailed(() => this.materialIn(paths)));
     if (paths === null || material === null) return null;
     const { ca = null, cert = null, key = null } = material;
-    return { endpoints: saved.endpoints, ca, cert, key, paths, state };
+    // Format (0.7.0): an import wrote no state, so only the place of its files shows it.
+    const place = saved.key ?? saved.ca;
+    const isImported = place !== undefined && dirname(place).replace(/\+\d+$/, "") === this.directory;
+    return { endpoints: saved.endpoints, ca, cert, key, paths, state, isImported };
   }
 
   async change(decide: (present: StoredContext) => ContextChange | null): Promise<boolean> {

@@ -3,6 +3,7 @@
  * announces a change, and no failure of it reaches a call. Processes that share the context take turns through its state.
  */
 import { listsEndpoint } from "../../api/endpoints.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { pause } from "../../lib/sleep.ts";
 import { isError } from "../../lib/system_errors.ts";
 import type { Platform } from "../../runtime/platform.ts";
@@ -12,7 +13,7 @@ import { type Announcement, type AnnouncementListener, noDigest } from "./announ
 import { addressIn } from "./members.ts";
 import { expiryOf, fetchChange, graceMs, type KnownContext } from "./refresh.ts";
 import { isRelated } from "./source.ts";
-import { type Attempt, checksumOf, type ContextState } from "./state.ts";
+import { type Attempt, checksumOf, type ContextState, historyOf } from "./state.ts";
 import type { ContextChange, ContextStorage, StoredContext } from "./storage.ts";
 
 export interface KeeperOptions {
@@ -53,8 +54,12 @@ const reloadMs = { usual: 2000, pending: 250 };
 const probeMs = { min: 2000, max: 60_000 };
 /** How long a call waits for a refresh that it has started. Milliseconds. */
 const holdMsMax = 1000;
+/** Stands for a host name that the process may not read. */
+const unknownHost = "machine";
 
 export class ContextKeeper implements AnnouncementListener {
+  /** Grows with each response of a node for which the request's context was outdated. */
+  announcementCount = 0;
   /** Null while the context is missing, or leads to another cluster than at first. */
   private known: KnownContext | null = null;
   /** The last value of {@link known} that was not null. */
@@ -68,11 +73,14 @@ export class ContextKeeper implements AnnouncementListener {
   private cancelTimer: (() => void) | null = null;
   /** When a node was last asked for announcements; null if none was. */
   private askedAt: number | null = null;
+  private readonly host: string;
   private readonly sender: Sender & { readonly platform: Platform };
 
   constructor(private readonly options: KeeperOptions) {
     const { platform, security, authorization } = options;
     this.sender = { platform, security, authorization };
+    const host = platform.identity?.().host ?? "";
+    this.host = host.replace(/[^\w.-]/g, "").slice(0, 48) || unknownHost;
     void this.reload();
   }
 
@@ -88,12 +96,13 @@ export class ContextKeeper implements AnnouncementListener {
 
   digest(): string | null {
     this.askedAt ??= this.options.platform.clock.now();
-    return this.known && (this.known.state.digest ?? noDigest);
+    return this.known && (handledDigest(this.known) ?? noDigest);
   }
 
   hear(announcement: Announcement): void {
     if (this.known === null) return;
-    const { digest, cluster } = this.known.state;
+    this.announcementCount++;
+    const [digest, { cluster }] = [handledDigest(this.known), this.known.state];
     if (announcement.digest === digest || (cluster !== undefined && !isRelated(cluster, announcement.cluster))) return;
     // A node without a leader must not hide the announcement of a node that can help.
     if (announcement.hasLeader || this.pending === null) this.pending = { ...announcement, cert: this.known.cert };
@@ -113,6 +122,17 @@ export class ContextKeeper implements AnnouncementListener {
       this.cancelTimer?.();
       this.cancelTimer = null;
     };
+  }
+
+  /** Asks all endpoints for an announcement, which starts a refresh. Resolves once a node with a leader has responded. */
+  async ask(timeoutMs: number): Promise<void> {
+    const others = new AbortController();
+    const sender = { ...this.sender, keeper: this, closing: others.signal };
+    const probes = (this.known?.endpoints ?? []).map(async (endpoint) => {
+      const response = await probe(addressIn(endpoint), "GET /livez", timeoutMs, sender);
+      if (response?.headers.get("x-proa-leader")) others.abort();
+    });
+    await Promise.allSettled(probes);
   }
 
   /** Resolves when no refresh is in flight. A command waits for it before it exits. */
@@ -198,20 +218,21 @@ export class ContextKeeper implements AnnouncementListener {
     await Promise.allSettled([...this.listeners].map(async (listener) => listener(changes)));
   }
 
-  /** The name of the machine outlasts a change of the host name, but not a copy of the context. */
   private withState(stored: StoredContext): KnownContext {
-    const { storage, platform } = this.options;
-    const { state } = stored;
     const checksum = checksumOf(stored);
-    const isOwnCopy = state?.machine.endsWith(`-${storage.copyId}`) === true;
-    if (isOwnCopy && state.checksum === checksum) return { ...stored, state };
-    const host = (): string =>
-      platform
-        .identity?.()
-        .host?.replace(/[^\w.-]/g, "")
-        .slice(0, 48) || "machine";
-    const machine = isOwnCopy ? state.machine : `${host()}-${storage.copyId}`;
-    return { ...stored, state: { machine, former: state?.former, checksum } };
+    const state = stored.state?.checksum === checksum ? stored.state : historyOf(stored.state ?? {});
+    const { origin = checksum, follows = stored.isImported === true } = state;
+    return { ...stored, state: { ...state, machine: this.machineName(state.machine), origin, follows, checksum } };
+  }
+
+  /**
+   * Clones of a disk differ only in their host names. A renamed host therefore counts twice, which holds up a rotation but
+   * locks no client out. If one process of a machine may not read the host name, all of them keep the saved name.
+   */
+  private machineName(saved = ""): string {
+    const suffix = `-${this.options.storage.copyId}`;
+    const isKept = this.host === unknownHost ? saved.endsWith(suffix) : saved === unknownHost + suffix;
+    return isKept ? saved : this.host + suffix;
   }
 
   private start(): void {
@@ -226,7 +247,7 @@ export class ContextKeeper implements AnnouncementListener {
     await this.reload();
     const { known, pending } = this;
     if (pending === null) return;
-    if (known === null || known.state.digest === pending.digest || isRenewedElsewhere(known, pending)) {
+    if (known === null || handledDigest(known) === pending.digest || isRenewedElsewhere(known, pending)) {
       [this.pending, this.failure] = [null, undefined];
       return;
     }
@@ -238,7 +259,7 @@ export class ContextKeeper implements AnnouncementListener {
       if (this.pending === pending || this.pending?.digest === pending.digest) this.pending = null;
     } catch (error) {
       // Even an unexpected error must not end the program, whose calls still work.
-      await this.onFailure(isError(error) ? error.message : String(error));
+      await this.onFailure(error);
     }
   }
 
@@ -287,7 +308,8 @@ export class ContextKeeper implements AnnouncementListener {
     return isSaved;
   }
 
-  private async onFailure(reason: string): Promise<void> {
+  private async onFailure(error: unknown): Promise<void> {
+    const reason = isError(error) ? error.message : String(error);
     const { known } = this;
     const { platform, trace } = this.options;
     trace?.(`cannot refresh the context: ${reason}`);
@@ -298,7 +320,9 @@ export class ContextKeeper implements AnnouncementListener {
     const from = platform.wallTime();
     const attempt = { from, until: from + Math.min(limitMs, backoffMs.first * 2 ** (failures - 1)), failures, reason };
     this.failure = attempt;
-    await this.replace(known, { state: { ...known.state, attempt } }).catch(() => false); // as on a full disk
+    // Another process may have a valid password or token, and need not pause.
+    const shared = error instanceof ProaError && error.code === "UNAUTHORIZED" ? undefined : attempt;
+    await this.replace(known, { state: { ...known.state, attempt: shared } }).catch(() => false); // as on a full disk
   }
 
   private lastAttempt({ state: { attempt } }: KnownContext): Attempt | undefined {
@@ -316,9 +340,14 @@ export class ContextKeeper implements AnnouncementListener {
   }
 }
 
+/** The cluster must hear from each machine, so the digest of another machine does not count. */
+function handledDigest({ state: { digest, handled_by, machine } }: KnownContext): string | undefined {
+  return handled_by?.includes(machine) === true ? digest : undefined;
+}
+
 /** The digest was then that of the former certificate. */
-function isRenewedElsewhere({ cert, state }: KnownContext, heard: { readonly cert: string | null }): boolean {
-  return cert !== heard.cert && state.digest !== undefined;
+function isRenewedElsewhere(context: KnownContext, heard: { readonly cert: string | null }): boolean {
+  return context.cert !== heard.cert && handledDigest(context) !== undefined;
 }
 
 /** A running client does not follow a context that was replaced by that of another cluster. */

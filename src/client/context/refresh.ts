@@ -6,6 +6,7 @@ import { isSameCluster } from "../../lib/connected_command.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { unpin } from "../../lib/pinned_endpoint.ts";
+import { backdateMs } from "../../net/tls/issue_time.ts";
 import { expiryWarningMs } from "../../net/tls/member_certificate.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import type { Platform } from "../../runtime/platform.ts";
@@ -14,11 +15,10 @@ import { resolveEndpoints } from "../host_names.ts";
 import { exchange, probe, type Sender } from "../http/exchange.ts";
 import { parseServerError } from "../http/server_error.ts";
 import type { Announcement } from "./announcement.ts";
-import { addressIn, endpointsFor, resemblesMember } from "./members.ts";
+import { addressIn, endpointsFor, listsMembers } from "./members.ts";
 import { type Responder, type Source, sourceAmong } from "./source.ts";
-import { checksumOf, type ContextState, type Expiry, isDigest, shortHash } from "./state.ts";
+import { checksumOf, type ContextState, type Expiry, historyOf, isDigest, shortHash } from "./state.ts";
 import type { CertificateFacts, ContextChange, ContextStorage, StoredContext } from "./storage.ts";
-import { backdateMs } from "../../net/tls/issue_time.ts";
 
 export interface RefreshOptions {
   readonly storage: Pick<ContextStorage, "inspect">;
@@ -29,7 +29,7 @@ export interface RefreshOptions {
 }
 
 /** A context with the state that describes it. */
-export type KnownContext = StoredContext & { readonly state: ContextState };
+export type KnownContext = StoredContext & { readonly state: ContextState & { readonly machine: string } };
 
 type Update = ResponseBody<"POST /v1/context">;
 
@@ -42,31 +42,37 @@ const surveyMs = 400;
 export const graceMs = 3000;
 /** More endpoints than this are not replaced while one list of them stays in use. */
 const formerMax = 32;
+/** Any further host that shares the directory of a context costs a request. */
+const handledByMax = 100;
 
 /** The change that brings `context` up to date. Throws a `ProaError` if the cluster gives no usable response. */
 export async function fetchChange(context: KnownContext, options: RefreshOptions): Promise<ContextChange> {
   const { state } = context;
-  const { source, responders } = await findSource(context, options);
+  const source = await findSource(context, options);
   const update = await ask(source, state.machine, options);
   const cert = await checkedCertificate(context, update, options);
   const ca = await trustedCas(context, update, options);
   const present = update.endpoints.map(addressIn);
-  const former = state.members ?? vanishedMembers(context.endpoints, { present, source, responders });
-  const followed = source.isCertain ? endpointsFor(context.endpoints, { present, former }) : context.endpoints;
+  const membership = { present, former: state.members ?? [] };
+  const follows = state.follows === true || (source.isCertain && listsMembers(context.endpoints, membership));
+  const followed = source.isCertain && follows ? endpointsFor(context.endpoints, membership) : context.endpoints;
   const endpoints = followed.join() === context.endpoints.join() ? undefined : followed;
   const lost = context.endpoints.filter((each) => !followed.includes(each));
   const isFinal = context.cert !== null && update.ca !== null && update.renew_in_ms === null && cert === undefined;
+  const others = update.digest === state.digest ? (state.handled_by ?? []) : [];
   return {
     ca,
     cert,
     endpoints,
     state: {
-      machine: state.machine,
+      ...historyOf(state),
+      follows,
       former: [...new Set([...lost, ...(state.former ?? [])])].slice(0, formerMax),
       checksum: checksumOf({ endpoints: followed, ca: ca ?? context.ca, cert: cert ?? context.cert }),
       // The cluster has yet to see the new certificate on this machine, and its digest is that of the old one.
       // A certificate can also become due while the node responds.
       digest: cert === undefined && update.renew_in_ms !== 0 ? update.digest : undefined,
+      handled_by: [...new Set([state.machine, ...others])].slice(0, handledByMax),
       cluster: source.isCertain ? source.cluster : state.cluster,
       members: source.isCertain ? present : state.members,
       cas: blocksIn(update.ca ?? "").map(shortHash),
@@ -84,14 +90,13 @@ export function expiryOf({ validFrom, expiresAt }: CertificateFacts): Expiry {
 
 /** The node that has announced a change is alive, so the usual refresh waits for no other endpoint. */
 async function findSource(
-  { endpoints: saved, state: { cluster: own, members, attempt } }: KnownContext,
+  { endpoints: saved, state: { cluster: own, attempt } }: KnownContext,
   { announcement, sender }: RefreshOptions,
-): Promise<{ readonly source: Source; readonly responders: readonly Responder[] }> {
+): Promise<Source> {
   const { endpoint, cluster, elapsedMs } = announcement;
   const isListed = listsEndpoint(saved, unpin(endpoint).endpoint);
-  const isOwn = own === undefined ? saved.length === 1 : members !== undefined && isSameCluster(own, cluster);
-  if (isListed && isOwn && (attempt?.failures ?? 0) === 0)
-    return { source: { cluster, endpoints: [endpoint], isCertain: true }, responders: [{ endpoint, cluster }] };
+  const isOwn = own === undefined ? saved.length === 1 : isSameCluster(own, cluster);
+  if (isListed && isOwn && (attempt?.failures ?? 0) === 0) return { cluster, endpoints: [endpoint], isCertain: true };
   const responders: Responder[] = [];
   const probes = (await resolveEndpoints(saved.map(addressIn), sender)).map(async (each) => {
     const response = await probe(each, "GET /livez", surveyMs + elapsedMs, sender);
@@ -101,7 +106,7 @@ async function findSource(
   await Promise.all(probes);
   const source = sourceAmong(responders, { own, saved });
   if (source === null) throw new ProaError("UNREACHABLE", "the cluster of the context does not respond");
-  return { source, responders };
+  return source;
 }
 
 async function ask(source: Source, machine: string, { sender, deadline }: RefreshOptions): Promise<Update> {
@@ -129,12 +134,13 @@ async function ask(source: Source, machine: string, { sender, deadline }: Refres
 
 /** An endpoint that does not parse would make the whole contexts file unreadable. */
 function isUpdate(json: unknown): json is Update {
-  const { digest, endpoints, ca, certificate, renew_in_ms } = isRecord(json) ? json : {};
+  const { digest, endpoints, ca, ended_cas, certificate, renew_in_ms } = isRecord(json) ? json : {};
   return (
     typeof digest === "string" &&
     isDigest(digest) &&
     Array.isArray(endpoints) &&
     endpoints.every((each) => typeof each === "string" && readClientEndpoint(each).ok) &&
+    Array.isArray(ended_cas) &&
     [ca, certificate].every((pem) => pem === null || typeof pem === "string") &&
     (renew_in_ms === null || typeof renew_in_ms === "number")
   );
@@ -166,35 +172,14 @@ async function trustedCas(
   const others = saved.filter((block) => !present.includes(block));
   if (present.length === 0 || (others.length === 0 && present.every((block) => saved.includes(block))))
     return undefined;
-  const familyOf = async (block: string): Promise<string> => authorityFamily((await storage.inspect(block)).name);
-  const families = await Promise.all(present.map(familyOf));
   const kept: string[] = [];
   for (const block of others)
-    if (!cas.includes(shortHash(block)) && !families.includes(await familyOf(block))) kept.push(block);
+    if (!cas.includes(shortHash(block)) && !update.ended_cas.includes((await storage.inspect(block)).keyId))
+      kept.push(block);
   const blocks = [...present, ...kept];
   return blocks.length === saved.length && blocks.every((block) => saved.includes(block)) ? undefined : blocks.join("");
 }
 
 function blocksIn(pem: string): readonly string[] {
   return splitPem(pem).map((block) => `${block.trim()}\n`);
-}
-
-/** The CAs of one cluster have its name, and a rotation appends eight digits to the first 50 characters. */
-function authorityFamily(name: string): string {
-  return Array.from(name.replace(/(?:-[0-9a-f]{8})+$/, ""))
-    .slice(0, 50)
-    .join("");
-}
-
-/** For the first response: the entries that look like members and lead nowhere, although a listed member responds. */
-function vanishedMembers(
-  saved: readonly string[],
-  found: { readonly present: readonly string[]; readonly source: Source; readonly responders: readonly Responder[] },
-): readonly string[] {
-  const { present, source, responders } = found;
-  const working = responders
-    .filter(({ cluster }) => isSameCluster(cluster, source.cluster))
-    .map(({ endpoint }) => unpin(endpoint).endpoint);
-  if (!working.some((endpoint) => listsEndpoint(present, endpoint))) return [];
-  return saved.filter((each) => !listsEndpoint(working, each) && resemblesMember(each, present));
 }

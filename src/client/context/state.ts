@@ -1,24 +1,48 @@
-/** What a keeper remembers beside a context. It is only a cache: without it, the next command asks the cluster again. */
+/** What a keeper remembers beside a context. The context works without it, and the next command asks the cluster again. */
 import type { ClusterIdentity } from "../../lib/connected_command.ts";
 import { isRecord } from "../../lib/json.ts";
 
-/** In the directory of the context. Format (0.7.0): contexts.json must have no field that this release does not know. */
-export const stateFileName = "state.json";
+/**
+ * In the directory of the context, where `ls` shows only the PEM files. Format (0.7.0): contexts.json must have no field that
+ * this release does not know.
+ */
+export const stateFileName = ".state.json";
 
-export interface ContextState {
-  /** The name under which the cluster knows this copy of the context. */
-  readonly machine: string;
+/** The part of the state that stays true when the endpoints or the files of the context change. */
+export interface ContextHistory {
+  /** The name under which the context was last reported to the cluster. */
+  readonly machine?: string | undefined;
+  /** The {@link checksumOf} of the context before a keeper first changed it. */
+  readonly origin?: string | undefined;
+  /** Whether the endpoints stand for all members. Otherwise they stay as the user gave them. */
+  readonly follows?: boolean | undefined;
+  /** The addresses of the members in the latest response, or in the imported file. */
+  readonly members?: readonly string[] | undefined;
   /** The endpoints that the context has lost, the newest first. Variables and scripts may still list them. */
   readonly former?: readonly string[] | undefined;
+  /** The {@link shortHash} of each CA in the latest response. */
+  readonly cas?: readonly string[] | undefined;
+}
+
+/** A file of the user's, in whose place the context uses a newer copy for as long as that file does not change. */
+export interface Substitution {
+  readonly field: "ca" | "cert";
+  readonly path: string;
+  /** The {@link shortHash} of the file. */
+  readonly hash: string;
+  readonly copy: string;
+}
+
+export interface ContextState extends ContextHistory {
+  /** Maintained by the store, whatever a keeper saves. */
+  readonly substitutions?: readonly Substitution[] | undefined;
   /** The {@link checksumOf} of the context that the following fields describe. They do not count for another one. */
   readonly checksum: string;
-  /** The digest that needs no further request. */
+  /** The digest that needs no further request from the machines in `handled_by`. */
   readonly digest?: string | undefined;
+  /** Several, if hosts share the directory. */
+  readonly handled_by?: readonly string[] | undefined;
   readonly cluster?: ClusterIdentity | undefined;
-  /** The addresses of the members in the latest response. */
-  readonly members?: readonly string[] | undefined;
-  /** The {@link shortHash} of each CA in that response. */
-  readonly cas?: readonly string[] | undefined;
   /** How long the certificate had until its renewal, at the latest response. */
   readonly renew_in_ms?: number | undefined;
   /** Set if the cluster has its own CA and does not renew the certificate. */
@@ -51,6 +75,10 @@ interface Described {
   readonly cert: string | null;
 }
 
+export function historyOf({ machine, origin, follows, members, former, cas }: ContextHistory): ContextHistory {
+  return { machine, origin, follows, members, former, cas };
+}
+
 export function checksumOf({ endpoints, ca, cert }: Described): string {
   return shortHash([endpoints.join(), ca, cert].join("\0"));
 }
@@ -64,13 +92,20 @@ export function shortHash(text: string): string {
 
 /** Null unless `json` is a state. Unknown fields are ignored. */
 export function stateIn(json: unknown): ContextState | null {
-  if (!hasFields(json, "string", ["machine", "checksum"])) return null;
+  if (!hasFields(json, "string", ["checksum"])) return null;
+  const { machine = "", follows = false, handled_by = [], substitutions = [] } = json;
   const { digest = "-", cluster, members = [], former = [], cas = [], renew_in_ms = 0, expiry, attempt } = json;
   const isValid =
+    typeof machine === "string" &&
+    typeof follows === "boolean" &&
+    Array.isArray(substitutions) &&
+    substitutions.every((each) => hasFields(each, "string", ["field", "path", "hash", "copy"])) &&
     typeof digest === "string" &&
     isDigest(digest) &&
     typeof renew_in_ms === "number" &&
-    [members, former, cas].every((list) => Array.isArray(list) && list.every((each) => typeof each === "string")) &&
+    [members, former, cas, handled_by].every(
+      (list) => Array.isArray(list) && list.every((each) => typeof each === "string"),
+    ) &&
     (cluster === undefined || hasFields(cluster, "string", ["cluster_id"])) &&
     (expiry === undefined || hasFields(expiry, "number", ["warn_at", "expires_at"])) &&
     (attempt === undefined || hasFields(attempt, "number", ["from", "until", "failures"]));

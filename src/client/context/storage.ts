@@ -10,6 +10,8 @@ export interface StoredContext {
   readonly cert: string | null;
   readonly key: string | null;
   readonly state: ContextState | null;
+  /** Whether the context came from a connection file. It counts only while the state does not say so. */
+  readonly isImported?: boolean;
   /** Where the PEM texts are, if they are in files. */
   readonly paths?: TlsPaths;
 }
@@ -31,7 +33,7 @@ export interface CertificateFacts {
 }
 
 export interface ContextStorage {
-  /** Tells this copy of the context from other copies of the same connection file. */
+  /** Tells this copy of the context from other copies under the same host name. */
   readonly copyId: string;
   /** Lets a keeper take over at once from a process that was killed. Without it, the keeper waits for a few seconds. */
   readonly processes?: { readonly ownId: number; hasEnded(id: number): boolean };

@@ -1,5 +1,5 @@
 /** Changes the contexts file, together with the files of each context, which are stored in a directory beside it. */
-import { lchownSync, rmdirSync, rmSync } from "node:fs";
+import { lchownSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import {
   createPrivateDirectory,
@@ -21,11 +21,13 @@ import {
   contextNamed,
   contextsFile,
   contextsVersion,
+  hashOfFile,
   readContexts,
   readContextState,
+  withChangedFiles,
 } from "../contexts.ts";
 import type { ConnectionSettings, Contexts, SavedContext, Variables } from "../contexts.ts";
-import { stateFileName } from "./state.ts";
+import { type ContextState, stateFileName } from "./state.ts";
 import type { ContextChange } from "./storage.ts";
 
 type TlsFields = Pick<ConnectionSettings, "ca" | "cert" | "key">;
@@ -35,6 +37,8 @@ type FileText = readonly [path: string, content: string | undefined];
 export interface ContextsChange extends Contexts {
   /** The text of each imported file, by its path; undefined deletes the file. */
   readonly files?: ReadonlyMap<string, string | undefined>;
+  /** The state with which an imported context starts. */
+  readonly imported?: { readonly name: string; readonly state: ContextState };
 }
 
 /**
@@ -56,6 +60,7 @@ export function changeContexts(env: Variables, change: (before: Contexts) => Con
     write(path, [...files, [path, textOf(after)]]);
     for (const [name, former] of before.contexts)
       if (after.contexts.get(name) !== former) removeFormerFiles(env, { name, former }, after);
+    if (after.imported !== undefined) write(path, [stateFile(env, after.imported.name, after.imported.state)]);
     return after;
   } finally {
     lock.release();
@@ -101,24 +106,38 @@ function refreshedFiles(
   { ca, cert, endpoints, state, paths }: ContextChange & { readonly paths: TlsPaths },
 ): readonly FileText[] {
   const before = readContexts(env);
-  let saved = contextNamed(before, name);
+  const stored = readContextState({ env, name });
+  let saved = withChangedFiles(contextNamed(before, name), stored);
+  const substitutions = (stored?.substitutions ?? []).filter(({ field, copy }) => saved[field] === copy);
   const files: FileText[] = [];
-  const directory = freeDirectory(before, env, name);
-  if (ca !== undefined) {
-    files.push([join(directory, "ca.crt"), ca]);
-    saved = { ...saved, ca: join(directory, "ca.crt") };
-  }
+  // The key and the CA may have been found beside the former certificate, or the key in its file.
+  const key = paths.key ?? paths.cert ?? undefined;
+  const replace = (field: "ca" | "cert", text: string): void => {
+    const path = paths[field];
+    if (path === null) return; // a keeper only replaces what the context has
+    // Other contexts and programs may read the imported files, and need the new content too.
+    const isOwn = usesImportedFiles(env, name, { [field]: path }) && !isSameFile(key, path);
+    const directory = freeDirectory(before, env, name);
+    const certName = isSameFile(key, join(directory, "client.crt")) ? "renewed.crt" : "client.crt";
+    const copy = isOwn ? path : join(directory, field === "ca" ? "ca.crt" : certName);
+    const hash = isOwn ? null : hashOfFile(path);
+    if (hash !== null) substitutions.push({ field, path, hash, copy });
+    files.push([copy, text]);
+    saved = { ...saved, [field]: copy };
+  };
+  if (ca !== undefined) replace("ca", ca);
   if (cert !== undefined) {
-    // The key and the CA may have been found beside the former certificate, or the key in its file.
-    const key = paths.key ?? paths.cert ?? undefined;
-    const target = join(directory, isSameFile(key, join(directory, "client.crt")) ? "renewed.crt" : "client.crt");
-    files.push([target, cert]);
-    saved = { ...saved, ca: saved.ca ?? paths.ca ?? undefined, cert: target, key };
+    replace("cert", cert);
+    saved = { ...saved, ca: saved.ca ?? paths.ca ?? undefined, key };
   }
   const contexts = new Map(before.contexts).set(name, { ...saved, endpoints: endpoints ?? saved.endpoints });
   const text = textOf({ current: before.current, contexts });
   if (text !== textOf(before)) files.push([pathOf(env), text]);
-  return [...files, [join(directoryOf(env, name), stateFileName), `${JSON.stringify(state, null, 2)}\n`]];
+  return [...files, stateFile(env, name, { ...state, substitutions })];
+}
+
+function stateFile(env: Variables, name: string, state: ContextState): FileText {
+  return [join(directoryOf(env, name), stateFileName), `${JSON.stringify(state, null, 2)}\n`];
 }
 
 /** Adds or replaces a context. It becomes current if it is the first one, or if `use` is set. */
@@ -135,15 +154,19 @@ export function withoutContext({ current, contexts }: Contexts, name: string): C
 
 /**
  * Adds or replaces a context whose `ca`, `cert` and `key` are PEM texts. The files go to the directory
- * `contexts/NAME`, or to `contexts/NAME+2` and so on if another context uses that directory.
+ * `contexts/NAME`, or to `contexts/NAME+2` and so on if another context uses that directory. A repeated import keeps its
+ * directory.
  */
 export function withImportedContext(
   before: Contexts,
   env: Variables,
   { name, ...imported }: SavedContext & { readonly name: string },
-  { use }: { readonly use: boolean },
+  { use, isRepeated, state }: { readonly use: boolean; readonly isRepeated: boolean; readonly state: ContextState },
 ): ContextsChange {
-  const directory = freeDirectory(before, env, name);
+  const hasKey = (each: string): boolean =>
+    (orNull(() => readFileSync(join(each, "client.key"), "utf8")) ?? undefined) === imported.key;
+  const present = isRepeated ? importedDirectories(env, name, before.contexts.get(name) ?? {}) : [];
+  const directory = present.find(hasKey) ?? freeDirectory(before, env, name);
   const files = new Map<string, string | undefined>();
   const store = (fileName: string, text: string | undefined): string | undefined => {
     files.set(join(directory, fileName), text);
@@ -151,7 +174,7 @@ export function withImportedContext(
   };
   const { ca, cert, key } = imported;
   const paths = { ca: store("ca.crt", ca), key: store("client.key", key), cert: store("client.crt", cert) };
-  return { ...withSavedContext(before, name, { ...imported, ...paths }, { use }), files };
+  return { ...withSavedContext(before, name, { ...imported, ...paths }, { use }), files, imported: { name, state } };
 }
 
 /** Whether `settings` use the files that were imported as the context `name`. */
@@ -189,18 +212,20 @@ function write(path: string, files: readonly FileText[]): void {
 function removeFormerFiles(
   env: Variables,
   { name, former }: { readonly name: string; readonly former: SavedContext },
-  after: Contexts,
+  after: ContextsChange,
 ): void {
   const first = directoryOf(env, name);
-  const stateFile = join(first, stateFileName);
-  const machine = after.contexts.has(name) ? readContextState({ env, name })?.machine : undefined;
-  rmSync(stateFile, { force: true });
+  const machine = readContextState({ env, name })?.machine;
+  rmSync(join(first, stateFileName), { force: true });
   orNull(() => rmdirSync(first)); // if the state was its only file
   for (const directory of importedDirectories(env, name, former).filter((each) => !isUsed(each, after))) {
     rmSync(directory, { recursive: true, force: true });
     syncUserDirectory(dirname(directory)); // a power failure must not bring a private key back
   }
-  if (machine) write(pathOf(env), [[stateFile, `${JSON.stringify({ machine, checksum: "" })}\n`]]);
+  const next = after.imported?.name === name ? undefined : after.contexts.get(name);
+  // The files of the former import must not make a context of `context add` pass for an imported one.
+  if (next !== undefined && (machine !== undefined || usesImportedFiles(env, name, next)))
+    write(pathOf(env), [stateFile(env, name, { machine, follows: false, checksum: "" })]);
 }
 
 function textOf({ current, contexts }: Contexts): string {

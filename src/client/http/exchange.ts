@@ -107,9 +107,10 @@ export async function exchange(
       abort(); // the body is not read
       return unverified;
     }
-    const digest = keeper && response.headers.get(contextHeader);
+    // Credentials that a node has just denied cannot refresh the context.
+    const digest = keeper && response.status !== 401 ? response.headers.get(contextHeader) : null;
     const cluster = digest ? clusterReportIn(response.headers) : null;
-    if (digest && cluster !== null) {
+    if (keeper && digest && cluster !== null) {
       const hasLeader = response.headers.get("x-proa-leader") !== "";
       keeper.hear({ digest, endpoint: target, cluster, hasLeader, elapsedMs: clock.now() - startedAt });
     }

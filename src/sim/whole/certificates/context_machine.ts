@@ -36,7 +36,7 @@ export class ContextMachine {
   readonly random: Random;
   /** While set, no certificate can be saved. The smaller parts of a change may fit. */
   isDiskFull = false;
-  private state: ContextState | null = null;
+  private state: ContextState;
   private readonly platform: Platform;
   private readonly timeoutMs: number;
   private readonly storage: ContextStorage;
@@ -50,6 +50,7 @@ export class ContextMachine {
   ) {
     const { platform, process, random } = cluster.newClient(name);
     const { cryptography } = cluster;
+    this.state = { follows: true, members: file.endpoints, checksum: "" };
     [this.isWritable, this.timeoutMs, this.platform, this.random] = [isWritable, timeoutMs, observe(platform), random];
     this.storage = {
       copyId: String(process.id),
