@@ -1,8 +1,6 @@
 /**
  * Decides whether a command uses TLS: it does with certificate files, `https://` endpoints, or a demo that uses TLS.
  */
-import { existsSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { explicitEndpoints } from "./endpoints.ts";
 import type { Context } from "../context.ts";
 import { hasSecureScheme } from "../../src/api/endpoints.ts";
@@ -22,11 +20,6 @@ export function tlsPathsOf(context: Pick<Context, "globals" | "env">): TlsPaths 
   const isDemo = demo?.isSecure === true && explicit.every((endpoint) => demo.endpoints.includes(endpoint));
   if (isDemo) return demoTlsPaths(demoDirectory(env) ?? "");
   return globals.endpoints?.some((endpoint) => hasSecureScheme(endpoint) === true) === true ? noFiles : null;
-}
-
-/** Whether the file is in the folder of certificates that a node manages, like the certificate of root on its host. */
-export function isHostCertificate(path: string | null): boolean {
-  return path !== null && existsSync(join(dirname(path), "member.json"));
 }
 
 /** The TLS settings for the cluster that `context` selects. */

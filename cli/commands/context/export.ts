@@ -1,20 +1,20 @@
 /** `proa context export`: writes the connection file with which another machine reaches this cluster. */
 import { existsSync } from "node:fs";
+import { isAccepted } from "./acceptance.ts";
 import { connectionSummary, serialOf } from "./connection_details.ts";
 import { openTarget } from "./export_target.ts";
 import { type Credentials, newCredentials } from "./new_credentials.ts";
 import { adminOf } from "../../client/admin.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { isHostCertificate, tlsPathsOf } from "../../client/security.ts";
+import { tlsPathsOf } from "../../client/security.ts";
 import { connectedText } from "../../client/suggested_commands.ts";
-import { type Context, timeoutMsDefault } from "../../context.ts";
+import type { Context } from "../../context.ts";
 import { stdoutIsTerminal, warn } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
-import { connectionText } from "../../../src/client/connection_file.ts";
+import { type Connection, connectionText } from "../../../src/client/connection_file.ts";
 import { asContextName, isContextName } from "../../../src/lib/context_name.ts";
-import { HttpClient } from "../../../src/client/http/client.ts";
-import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
+import { isHostCertificate } from "../../../src/client/host_certificate.ts";
 import { asProaError, proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
 import { optionWords, quoteLine, quoteWord } from "../../../src/lib/shell_quote.ts";
@@ -35,7 +35,7 @@ export async function exportContext(request: ExportRequest, context: Context): P
   const tls = given && completePaths(given);
   const isOnHost = isHostCertificate(tls?.cert ?? null);
   checkOptions(request, { mayIssue: request.for !== undefined || isOnHost });
-  const { name, endpoints } = await clusterOf(request, tls, context);
+  const { name, endpoints, members } = await clusterOf(request, tls, context);
   const own = request.for === undefined ? await ownCredentials(request, tls, context) : {};
   // The certificate of a host ends with that host, and its key is on the host's disk.
   const user = request.for ?? (isOnHost && own.cert !== undefined ? "root" : undefined);
@@ -43,18 +43,25 @@ export async function exportContext(request: ExportRequest, context: Context): P
 
   const { file = stdoutIsTerminal() ? `${name.replaceAll(":", "-")}.json` : "-" } = request;
   const trusted = tls === null ? undefined : readMaterial(onlyCa(tls)).ca;
-  const hasCa = trusted !== undefined;
-  const isSecret = (user !== undefined && hasCa) || (own.key ?? own.password) !== undefined;
+  const isSecret = (user !== undefined && trusted !== undefined) || (own.key ?? own.password) !== undefined;
   using target = await openTarget(file, { replace, isSecret }, context);
   const wanted = {
-    hasCa,
+    trusted,
     ca: tls?.ca ?? null,
     caKey,
     lifetimeMs: days === undefined ? lifetime : days * dayMs,
     noRenew,
   };
   const issued = user === undefined ? {} : await newCredentials({ ...wanted, user }, context);
-  const connection = { name, endpoints, space: context.globals.space ?? undefined, ca: trusted, ...own, ...issued };
+  const connection = {
+    name,
+    endpoints,
+    members,
+    space: context.globals.space ?? undefined,
+    ca: trusted,
+    ...own,
+    ...issued,
+  };
   try {
     target.write(connectionText(connection));
   } catch (error) {
@@ -83,7 +90,7 @@ async function clusterOf(
   { for: user }: ExportRequest,
   tls: TlsPaths | null,
   context: Context,
-): Promise<{ readonly name: string; readonly endpoints: readonly string[] }> {
+): Promise<Pick<Connection, "name" | "endpoints" | "members">> {
   const admin = adminOf(context);
   const { servers } = await admin.members().catch((error: unknown) => {
     throw withSystemdHint(error, context);
@@ -92,13 +99,12 @@ async function clusterOf(
   const own = context.globals.context ?? cluster;
   // The context `ada@prod` exports `shop@prod`, like a host, so that `import --replace` finds the earlier import.
   const name = user === undefined ? own : `${asContextName(user)}@${own.slice(own.lastIndexOf("@") + 1)}`;
-  const addresses = publicEndpoints(
-    servers.map(({ service }) => service),
-    context,
-  );
+  const members = servers.map(({ service }) => service);
+  const withScheme = (address: string): string => (tls === null ? address : `https://${address}`);
   return {
     name: isContextName(name) ? name : "proa",
-    endpoints: addresses.map((address) => (tls === null ? address : `https://${address}`)),
+    endpoints: publicEndpoints(members, context).map(withScheme),
+    members: members.map(withScheme),
   };
 }
 
@@ -149,14 +155,7 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
   const { cert, key } = readMaterial(tls);
   const owner = cert && certificateDetails(parseCertificate(cert, "the client certificate")).name;
   if (user === undefined || owner === undefined || owner === user) return { cert, key };
-  const security = new ClientFiles(onlyCa(tls));
-  const endpoints = endpointsOf(context);
-  const deadline = performance.now() + timeoutMsDefault;
-  const client = new HttpClient({ ...context.authentication, endpoints, deadline, security });
-  const probes = (await client.resolve()).map((endpoint) =>
-    client.tryCall(endpoint, "GET /v1/auth", {}, nodeTimeoutMsMax),
-  );
-  if ((await Promise.all(probes)).some((response) => response !== null)) return {};
+  if (await isAccepted(new ClientFiles(onlyCa(tls)), context)) return {};
   const reason = `the nodes require a client certificate, and this command has only that of ${owner}`;
   throw new ProaError("USAGE", `Cannot export a context for ${user}: ${reason}`, {
     hint: `use ${quoteLine(optionWords("for", user))} instead of signing in as ${user}; that flag issues a separate certificate`,

@@ -5,23 +5,28 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { adminOf } from "../../client/admin.ts";
+import { tlsPathsOf } from "../../client/security.ts";
 import type { Context } from "../../context.ts";
 import { failWithoutPassword } from "../../input/password.ts";
 import { warn } from "../../output/output.ts";
+import { isAccepted } from "./acceptance.ts";
 import { serialOf } from "./connection_details.ts";
 import type { Connection } from "../../../src/client/connection_file.ts";
 import { asProaError, proa, ProaError } from "../../../src/lib/errors.ts";
 import { operandWords } from "../../../src/lib/shell_quote.ts";
 import { readSigner, type Signer, signCertificate } from "../../../src/net/tls/ca_files.ts";
+import { ClientFiles } from "../../../src/net/tls/client_files.ts";
+import { keyIdOf } from "../../../src/net/tls/inspect.ts";
 import { newPrivateKey, publicKeyOf } from "../../../src/net/tls/keys.ts";
 import { certificateLifetimeMsDefault } from "../../../src/net/tls/member_certificate.ts";
+import { splitPem } from "../../../src/net/tls/pem.ts";
 
 export type Credentials = Pick<Connection, "user" | "password" | "ca" | "cert" | "key" | "renewable">;
 
 export interface CredentialsRequest {
   readonly user: string;
-  /** Without a CA, the connection is plain, or a proxy ends its TLS and would drop a client's certificate. */
-  readonly hasCa: boolean;
+  /** The CAs of this command, in PEM. Without a CA, the connection is plain, or a proxy ends its TLS and would drop a client's certificate. */
+  readonly trusted: string | undefined;
   /** The file of that CA. Null if it comes from PROA_CONNECTION. */
   readonly ca: string | null;
   readonly caKey: string | undefined;
@@ -33,10 +38,11 @@ const dayMs = 86_400_000;
 
 /** A new key and certificate. If nothing can sign, only the name of a user who has a password. */
 export async function newCredentials(request: CredentialsRequest, context: Context): Promise<Credentials> {
-  const { user, hasCa, ca, caKey, lifetimeMs, noRenew } = request;
-  if (!hasCa || (ca === null && caKey !== undefined)) return nameOnly(request, context);
+  const { user, trusted, ca, caKey, lifetimeMs, noRenew } = request;
+  if (trusted === undefined || (ca === null && caKey !== undefined)) return nameOnly(request, context);
   // A wrong key is an error even if the cluster signs.
   const givenSigner = ca === null || caKey === undefined ? null : readSigner(dirname(ca), { ca, key: caKey });
+  if (await isProxied(trusted, context)) return nameOnly(request, context, { hasProxy: true });
   const key = newPrivateKey();
   const body = { user, public_key: publicKeyOf(key), lifetime_ms: lifetimeMs, renewable: !noRenew };
   const issued = await adminOf(context).issueCertificate(body).catch(failWithoutPassword(user)).catch(asProaError);
@@ -58,6 +64,19 @@ export async function newCredentials(request: CredentialsRequest, context: Conte
   return { cert: signed.cert, key: signed.key, ...(hasOperatorCa && { renewable: false }) };
 }
 
+/** Whether the cluster has its own CA, and that CA verifies none of the endpoints of this command. */
+async function isProxied(trusted: string, context: Context): Promise<boolean> {
+  const update = await adminOf(context).updateContext({}).catch(asProaError);
+  // Compatibility (0.7.0): its nodes lack the route.
+  if (update instanceof ProaError && update.reason !== "unknown_route") throw update;
+  if (update instanceof ProaError || update.ca === null) return false;
+  const own = [...splitPem(update.ca).map(keyIdOf), ...update.ended_cas];
+  if (splitPem(trusted).every((each) => own.includes(keyIdOf(each)))) return false;
+  const { cert = null, key = null, inline } = tlsPathsOf(context) ?? {};
+  const paths = { ca: null, cert, key, inline: { source: "the cluster", ...inline, ca: update.ca } };
+  return !(await isAccepted(new ClientFiles(paths), context));
+}
+
 function signerNextTo(ca: string | null): Signer | null {
   return ca !== null && existsSync(join(dirname(ca), "ca.key")) ? readSigner(dirname(ca), { ca, key: null }) : null;
 }
@@ -66,7 +85,7 @@ function signerNextTo(ca: string | null): Signer | null {
 async function nameOnly(
   { user, ca, caKey, lifetimeMs, noRenew }: CredentialsRequest,
   context: Context,
-  { needsUpgrade = false } = {},
+  { needsUpgrade = false, hasProxy = false } = {},
 ): Promise<Credentials> {
   const wantsCertificate = noRenew || (caKey ?? lifetimeMs) !== undefined;
   if ((await hasPassword(user, [], context)) && !wantsCertificate) return { user };
@@ -76,6 +95,10 @@ async function nameOnly(
     "omit the options for a certificate, and set a password: ",
     proa`user passwd ${operandWords([user])}`,
   ];
+  if (hasProxy)
+    throw new ProaError("USAGE", `Cannot issue a certificate for ${user}: a proxy ends TLS, and would drop it`, {
+      hint: ["export on a machine that connects to the nodes directly, or ", ...withPassword],
+    });
   throw new ProaError("USAGE", `Cannot issue a certificate for ${user}: ${reason}`, {
     hint: ca === null ? withPassword : ["specify the CA's key with --ca-key, or ", ...withPassword],
   });
