@@ -29,6 +29,8 @@ const attemptMs = 5000;
 const pollMs = 200;
 /** The command names the members that it has waited for this long. */
 const quietMs = 5000;
+/** How long the command waits for the renewal of its own certificate, which may fail. */
+const renewalMsMax = 15_000;
 
 export async function rotate(request: RequestOf<"cert rotate">, context: Context): Promise<void> {
   const { overlap: overlapMs, force, yes } = request;
@@ -99,7 +101,12 @@ async function requestAndWait(
   let hasNamedMembers = false;
   let status: CaStatus | null = null;
   let failure: ProaError | null = null;
-  for (; performance.now() <= deadline; await sleep(pollMs)) {
+  const { keeper } = context.authentication;
+  /** The result, while only the renewal of this command's own context is awaited. */
+  let outcome: CaStatus | null = null;
+  let renewalDeadline = Infinity;
+  for (; performance.now() <= Math.min(deadline, renewalDeadline); await sleep(pollMs)) {
+    const announcementCount = keeper?.announcementCount;
     try {
       // A new client reads the certificate files again.
       const admin = new Admin(() => clientOf(context, { deadline: performance.now() + attemptMs }));
@@ -130,12 +137,16 @@ async function requestAndWait(
     if (previous === null && waiting.length === 0) return status;
     // A forced rotation gives up on a node only at its end, which the command does not wait for.
     const isAbsent = (id: number): boolean => force && (isLate || before.missed_by.includes(id));
-    if (endsLater(status, terms) && waiting.every(isAbsent)) return status;
+    outcome = endsLater(status, terms) && waiting.every(isAbsent) ? status : null;
+    // After an announcement, this machine may be among the holders.
+    if (outcome !== null && keeper?.announcementCount === announcementCount) return outcome;
+    renewalDeadline = outcome === null ? Infinity : Math.min(renewalDeadline, performance.now() + renewalMsMax);
     if (isLate && waiting.length > 0 && !hasNamedMembers) {
       output.note(withKnownHosts(`waiting for ${nodesText(waiting)}`, context));
       hasNamedMembers = true;
     }
   }
+  if (outcome !== null) return outcome;
   if (status !== null) noteEffects(status, features, context);
   throw status === null && failure !== null ? failure : unfinishedError(status, terms);
 }
