@@ -1,9 +1,14 @@
 /** Commands of the executable, and programs on the three runtimes, keep their contexts in files up to date. */
 import { expect, test } from "bun:test";
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
+import { connect, createServer } from "node:tls";
 import { connectionText } from "../../src/client/connection_file.ts";
+import { issueCertificate, newAuthority } from "../../src/net/tls/issue.ts";
 import { splitPem } from "../../src/net/tls/pem.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
@@ -93,21 +98,106 @@ test(
     await b.join(a, "--learner");
     await client.ok(`proa get k -e https://${b.service}`);
     await client.ok(`PROA_CONNECTION=$(cat ada.json) proa get k && proa get k --cert own/ada.crt`);
-    expect(existsSync(join(client.home, directory, "state.json"))).toBe(false);
+    expect(await client.ok("proa context ls")).not.toContain(b.service);
     await client.ok("proa get k");
     // A command was killed while it asked the cluster.
-    const state = JSON.parse(textOf(client, `${directory}/state.json`));
+    const state = JSON.parse(textOf(client, `${directory}/.state.json`));
     const attempt = { from: 0, until: Date.now() + 3_600_000, failures: 0, pid: Number(await client.ok("echo $$")) };
-    writeFileSync(join(client.home, directory, "state.json"), JSON.stringify({ ...state, digest: undefined, attempt }));
+    writeFileSync(
+      join(client.home, directory, ".state.json"),
+      JSON.stringify({ ...state, digest: undefined, attempt }),
+    );
     await client.ok("proa lock job -- true");
-    expect(textOf(client, `${directory}/state.json`)).not.toContain("attempt");
+    expect(textOf(client, `${directory}/.state.json`)).not.toContain("attempt");
     expect(await client.ok("proa context ls")).toContain(b.service);
     await b.kill();
     await a.admin.removeMember(2);
     await client.ok("proa get k");
     expect(await client.ok("proa context ls")).not.toContain(b.service);
+    await client.ok("proa context import ada.json --replace");
     expect(await client.ok(`proa get k -e ${a.service},${b.service}`)).toBe("v");
     expect(existsSync(join(a.home, ".config/proa/contexts"))).toBe(false);
+  }),
+);
+
+test(
+  "a rotation keeps the CA of a proxy, shared files and a repeated import, and replaced files of the user's count",
+  withEmbeddedHosts(async (a) => {
+    await init(a);
+    await a.ok("echo 'root password' | proa user passwd root");
+    const [imported, added] = [await newClient(a, "imported"), await newClient(a, "added")];
+    const firstCa = textOf(added, "own/ca.crt");
+    const { cert: proxyCa } = await newAuthority(new X509Certificate(firstCa).subject.replace("CN=", ""));
+    appendFileSync(join(added.home, "own/ca.crt"), proxyCa);
+    await added.ok(`proa context add prod -e https://${a.service} --cert own/ada.crt`);
+    const endpoints = [`https://${a.service}`];
+    const withPassword = { name: "signed", endpoints, ca: firstCa, user: "root", password: "root password" };
+    writeFileSync(join(imported.home, "root.json"), connectionText(withPassword));
+    await imported.ok("proa context import root.json && proa context import ada.json");
+    await imported.ok(`proa context add other -e https://${a.service} --cert ${directory}/client.crt`);
+
+    // The command renews its own certificate before it names the holders of the old CA.
+    expect(await imported.ok("proa cert rotate --yes 2>&1")).not.toContain(" of ada on ");
+    await imported.ok("proa context import ada.json --replace && proa get k --context signed");
+    expect(textOf(imported, `${directory}/client.crt`)).not.toBe(textOf(imported, "own/ada.crt"));
+    expect(filesOf(imported)).not.toContain("contexts/prod+2");
+    await added.ok("proa get k");
+    await oldCaEnds(a);
+    await imported.ok("proa context import root.json --replace && proa get k --context signed");
+
+    await added.ok("proa get k");
+    const trusted = splitPem(textOf(added, `${directory}/ca.crt`)).map((block) => block.trim());
+    expect([firstCa, proxyCa].map((ca) => trusted.includes(ca.trim()))).toEqual([false, true]);
+    const next = await newClient(a, "next");
+    await added.ok(`cp ${next.home}/own/* own && proa get k && proa get k`);
+  }),
+);
+
+test(
+  "a rotation waits for a machine that has only imported the file",
+  withEmbeddedHosts(async (a) => {
+    await init(a);
+    const [active, standby] = [await newClient(a, "active"), new Host(join(a.home, "../standby"))];
+    for (const host of [active, standby]) await host.ok(`proa context import ${active.home}/ada.json`);
+    await beginRotation(a);
+    await active.ok("proa get k");
+    expect((await a.admin.ca()).held_by).toMatchObject([{ shared: true }]);
+  }),
+);
+
+test(
+  "an export copies a user's certificate from the node's directory, and issues none through a proxy that ends TLS",
+  withEmbeddedHosts(async (a) => {
+    await init(a);
+    const client = await newClient(a, "client");
+    const pki = (await a.ok("dirname $(find $PWD -name member.json)")).trim();
+    await client.ok(`cp own/ada.* ${pki} && proa context add prod -e https://${a.service} --cert ${pki}/ada.crt`);
+    expect(await client.ok("proa context export copy.json")).toContain("certificate of ada");
+
+    await a.ok("echo 'root password' | proa user passwd root");
+    const company = await newAuthority("company");
+    const validity = { from: new Date(Date.now() - 60_000), until: new Date(Date.now() + 3_600_000) };
+    const subject = { commonName: "proxy", hosts: ["127.0.0.1"] };
+    const [host, port] = a.service.split(":");
+    const proxy = createServer(await issueCertificate(company, { kind: "node", subject, validity }), (socket) =>
+      pipeline(
+        socket,
+        connect({ host, port: Number(port), ca: textOf(client, "own/ca.crt") }),
+        socket,
+        () => undefined,
+      ),
+    );
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    try {
+      writeFileSync(join(client.home, "company.crt"), company.cert);
+      const flags = `-e https://127.0.0.1:${(proxy.address() as AddressInfo).port} --ca company.crt --user root`;
+      await client.ok(`PROA_PASSWORD='root password' proa context add proxied ${flags} --use && proa get k`);
+      expect(await client.ok("proa context export root.json --for root")).toContain("user root without password");
+      expect(textOf(client, "root.json")).toContain(company.cert.split("\n")[1] ?? "");
+      await client.fails("proa context export other.json --for ada", 2, "a proxy ends TLS");
+    } finally {
+      proxy.close();
+    }
   }),
 );
 
@@ -118,10 +208,10 @@ test(
     const client = await newClient(a, "client", { renewable: false, lifetime_ms: 3_600_000 });
     await client.ok("proa context import ada.json");
     expect((await client.run("proa get k")).stderr).toBe("");
-    const state = JSON.parse(textOf(client, `${directory}/state.json`));
+    const state = JSON.parse(textOf(client, `${directory}/.state.json`));
     expect(state.expiry.expires_at - state.expiry.warn_at).toBe(900_000);
     writeFileSync(
-      join(client.home, directory, "state.json"),
+      join(client.home, directory, ".state.json"),
       JSON.stringify({ ...state, expiry: { ...state.expiry, warn_at: 0 } }),
     );
     const { status, stdout, stderr } = await client.run("proa get k");
@@ -145,7 +235,8 @@ test(
     const bundle = join(a.home, "script.mjs");
     expect((await run(process.execPath, ["build", script, "--target=node", "--outfile", bundle])).status).toBe(0);
     const deno = `${join(root, "node_modules/.bin/deno")} run --allow-net --allow-read --allow-env`;
-    const lines = { bun: process.execPath, node: "node", deno: `${deno} --allow-write`, sandbox: deno };
+    const restricted = "node --no-warnings --permission --allow-net '--allow-fs-read=*' '--allow-fs-write=*'";
+    const lines = { bun: process.execPath, node: "node", restricted, deno: `${deno} --allow-write`, sandbox: deno };
     const clients: (readonly [string, Host])[] = [];
     for (const [name, line] of Object.entries(lines)) {
       const host = await newClient(a, name);
@@ -159,7 +250,7 @@ test(
       const ca = new X509Certificate(newest);
       const isRenewed = textOf(host, `${directory}/client.crt`) !== textOf(host, "own/ada.crt");
       const mayWrite = line !== deno;
-      expect([isRenewed, filesOf(host).includes("contexts/prod/state.json")], line).toEqual([mayWrite, mayWrite]);
+      expect(isRenewed, line).toBe(mayWrite);
       expect(new X509Certificate(textOf(host, `${directory}/client.crt`)).verify(ca.publicKey), line).toBe(true);
     }
     expect((await a.admin.ca()).held_by).toHaveLength(1);
