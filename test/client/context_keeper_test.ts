@@ -64,10 +64,10 @@ class Machine implements ContextStorage {
   }
 
   async command(): Promise<void> {
-    const { platform } = this;
+    const { platform, authorization } = this;
     const keeper = this.newKeeper();
     const deadline = platform.clock.now() + 5000;
-    const client = new HttpClient({ endpoints: keeper.endpoints ?? [], platform, deadline, keeper });
+    const client = new HttpClient({ endpoints: keeper.endpoints ?? [], platform, deadline, keeper, authorization });
     await client.call("GET /api/status", {}, "get the status");
     await keeper.settle();
   }
@@ -132,6 +132,11 @@ describe("a keeper", () => {
       const machine = new Machine([follower.endpoint]);
       machine.authorization = "Bearer ended";
       await machine.command().catch(() => undefined);
+      expect(machine.askCount).toBe(0);
+      const { client, keeper } = machine.program();
+      await keeper.ask(1000);
+      await keeper.settle();
+      client.close();
       expect(machine.askCount).toBe(1);
       machine.authorization = `Basic ${btoa("root:root password")}`;
       await machine.command();
