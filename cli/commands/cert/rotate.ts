@@ -46,7 +46,11 @@ export async function rotate(request: RequestOf<"cert rotate">, context: Context
   const { enabled: hasUsers } = await adminOf(context).auth();
   const tokensEnd = !hasUsers || (isGuarded && before.previous !== null) ? null : isGuarded ? "atStart" : "withCa";
   const features: ClusterFeatures = { tokensEnd, hasClusterKey: transport.key !== null };
-  await confirmAtTerminal({ yes }, output, () => questionOf(kind, before, terms, features));
+  await confirmAtTerminal({ yes }, output, async () => {
+    const question = questionOf(kind, before, terms, features);
+    const isStart = question !== null && before.previous === null;
+    return isStart && hasUsers ? (await passwordWarning(terms, context)) + question : question;
+  });
 
   const status = await requestAndWait(before, terms, features, context);
   for (const id of status.waiting_for)
@@ -63,6 +67,16 @@ async function rejectLockout({ ca }: CaStatus, { replace, force }: Terms, contex
     .filter(({ issuer, node, revoked_at }) => issuer === oldCa && node === null && revoked_at === null)
     .map(({ name }) => name ?? "");
   if (users.length > 0) throw rotationNeedsUpgradeError(replace, users, force);
+}
+
+/** The cluster does not know which clients sign in with a password. Empty if no user has one. */
+async function passwordWarning({ overlapMs }: Terms, context: Context): Promise<string> {
+  const { users } = await adminOf(context).users();
+  const [first, ...others] = users.filter(({ password }) => password);
+  if (first === undefined) return "";
+  const subject = others.length === 0 ? `The user ${first.name} has` : `${others.length + 1} users have`;
+  const remedy = overlapMs === undefined ? "; --overlap gives such clients time to connect" : "";
+  return `${subject} a password. A client with only a password is not waited for, and is locked out unless it gets the new CA before the old CA ends${remedy}. `;
 }
 
 /** Null if the command takes nothing from any client that the rotation in progress would have left it. */
