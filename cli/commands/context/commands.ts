@@ -59,6 +59,7 @@ const exportFile = command({
     ),
     days: option("number", integer(1, daysMax), "the same in days"),
     noRenew: flag("make the new certificate end after its first lifetime"),
+    noCertificate: flag("with --for, only name the user, whose commands then ask for the password"),
     caKey: option("file", pathText, "the private key of your own CA"),
     withPassword: flag("include the password of the current user"),
     replace: flag("replace an existing file"),

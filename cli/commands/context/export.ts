@@ -30,7 +30,7 @@ type ExportRequest = RequestOf<"context export">;
 const dayMs = 86_400_000;
 
 export async function exportContext(request: ExportRequest, context: Context): Promise<void> {
-  const { caKey, days, lifetime, noRenew, replace } = request;
+  const { caKey, days, lifetime, noRenew, noCertificate, replace } = request;
   const given = tlsPathsOf(context);
   const tls = given && completePaths(given);
   const isOnHost = isHostCertificate(tls?.cert ?? null);
@@ -43,7 +43,8 @@ export async function exportContext(request: ExportRequest, context: Context): P
 
   const { file = stdoutIsTerminal() ? `${name.replaceAll(":", "-")}.json` : "-" } = request;
   const trusted = tls === null ? undefined : readMaterial(onlyCa(tls)).ca;
-  const isSecret = (user !== undefined && trusted !== undefined) || (own.key ?? own.password) !== undefined;
+  const isSecret =
+    (user !== undefined && trusted !== undefined && !noCertificate) || (own.key ?? own.password) !== undefined;
   using target = await openTarget(file, { replace, isSecret }, context);
   const wanted = {
     trusted,
@@ -51,7 +52,12 @@ export async function exportContext(request: ExportRequest, context: Context): P
     caKey,
     lifetimeMs: days === undefined ? lifetime : days * dayMs,
     noRenew,
+    noCertificate,
   };
+  if (noCertificate && tls !== null && !(await isAccepted(new ClientFiles(onlyCa(tls)), context)))
+    throw new ProaError("USAGE", `Cannot export a context for ${user}: the nodes require a client certificate`, {
+      hint: "omit --no-certificate",
+    });
   const issued = user === undefined ? {} : await newCredentials({ ...wanted, user }, context);
   const connection = {
     name,
@@ -76,8 +82,11 @@ export async function exportContext(request: ExportRequest, context: Context): P
 }
 
 function checkOptions(request: ExportRequest, { mayIssue }: { readonly mayIssue: boolean }): void {
-  const { caKey, days, lifetime, noRenew, withPassword } = request;
-  if (!mayIssue && (noRenew || (caKey ?? days ?? lifetime) !== undefined))
+  const { caKey, days, lifetime, noRenew, noCertificate, withPassword } = request;
+  const wantsCertificate = noRenew || (caKey ?? days ?? lifetime) !== undefined;
+  if (noCertificate && (request.for === undefined || wantsCertificate))
+    throw usageError("context export", "--no-certificate requires --for, and excludes the options for a certificate");
+  if (!mayIssue && wantsCertificate)
     throw usageError("context export", "--ca-key, --days, --lifetime and --no-renew require --for");
   if (days !== undefined && lifetime !== undefined)
     throw usageError("context export", "--days and --lifetime are mutually exclusive");

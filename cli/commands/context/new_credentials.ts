@@ -32,14 +32,16 @@ export interface CredentialsRequest {
   readonly caKey: string | undefined;
   readonly lifetimeMs: number | undefined;
   readonly noRenew: boolean;
+  readonly noCertificate: boolean;
 }
 
 const dayMs = 86_400_000;
 
-/** A new key and certificate. If nothing can sign, only the name of a user who has a password. */
+/** A new key and certificate. If none is wanted or nothing can sign, only the name of a user who has a password. */
 export async function newCredentials(request: CredentialsRequest, context: Context): Promise<Credentials> {
   const { user, trusted, ca, caKey, lifetimeMs, noRenew } = request;
-  if (trusted === undefined || (ca === null && caKey !== undefined)) return nameOnly(request, context);
+  if (request.noCertificate || trusted === undefined || (ca === null && caKey !== undefined))
+    return nameOnly(request, context);
   // A wrong key is an error even if the cluster signs.
   const givenSigner = ca === null || caKey === undefined ? null : readSigner(dirname(ca), { ca, key: caKey });
   if (await isProxied(trusted, context)) return nameOnly(request, context, { hasProxy: true });
@@ -83,12 +85,16 @@ function signerNextTo(ca: string | null): Signer | null {
 
 /** Commands then ask for the password. */
 async function nameOnly(
-  { user, ca, caKey, lifetimeMs, noRenew }: CredentialsRequest,
+  { user, ca, caKey, lifetimeMs, noRenew, noCertificate }: CredentialsRequest,
   context: Context,
   { needsUpgrade = false, hasProxy = false } = {},
 ): Promise<Credentials> {
   const wantsCertificate = noRenew || (caKey ?? lifetimeMs) !== undefined;
   if ((await hasPassword(user, [], context)) && !wantsCertificate) return { user };
+  if (noCertificate)
+    throw new ProaError("USAGE", `Cannot export a context without a certificate: the user ${user} has no password`, {
+      hint: ["omit --no-certificate, or set a password: ", proa`user passwd ${operandWords([user])}`],
+    });
   const reason = ca === null ? "this connection has no CA file" : `there is no ca.key next to ${ca}`;
   if (needsUpgrade) throw upgradeError(user, reason);
   const withPassword = [
