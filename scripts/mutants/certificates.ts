@@ -41,8 +41,8 @@ export const certificateMutants: readonly Mutant[] = [
   }),
   holderMutant("a plain rotation drops the deadline of an overlap", "an overlap is a deadline", {
     file: rotation,
-    find: "isForced, awaitsClients: true }",
-    replace: "isForced, endsAt: null, awaitsClients: true }",
+    find: "{ ...current, isForced: force ||",
+    replace: "{ endsAt: null, isForced: force ||",
   }),
   wholeMutant(
     "edge: certificates: an old disk is a peer of a node that missed the end",
@@ -93,7 +93,7 @@ export const certificateMutants: readonly Mutant[] = [
     replace: "platform.wallTime()",
   }),
   wholeMutant("certificates: access tokens outlast their CA", {
-    file: rotation,
+    file: "src/service/join/guarded_rotation.ts",
     find: "return await endAccessTokens(call, [",
     replace: "return await changeRecords(call, [",
   }),

@@ -3,7 +3,7 @@ import type { Mutant } from "./mutant.ts";
 
 const guard = "src/service/access/rotation_guard.ts";
 const access = "src/service/access/access.ts";
-const rotation = "src/service/join/ca_rotation.ts";
+const rotation = "src/service/join/guarded_rotation.ts";
 
 const everyRoute = "without users, a forged certificate";
 const oldNode = "without users, a node certificate of the old CA";
@@ -76,13 +76,7 @@ export const rotationGuardMutants: readonly Mutant[] = [
   guardMutant("any limited key ends a rotation", starter, rotation, "!isStarter || ", ""),
   guardMutant("a limited key prolongs a rotation", starter, rotation, "addsForce || isLater", "addsForce"),
   guardMutant("a limited key forces a rotation", starter, rotation, "addsForce || isLater", "isLater"),
-  guardMutant(
-    "a limited key drops the wait for clients",
-    starter,
-    rotation,
-    "{ ...current, ...requested,",
-    "{ ...requested,",
-  ),
+  guardMutant("a limited key drops the wait for clients", starter, rotation, "request.overlap_ms !== 0", "false"),
   guardMutant(
     "an upgrade leaves a rotation unguarded",
     "an upgrade guards",

@@ -74,7 +74,9 @@ export const caRotation = z.strictObject({
   overlap_ms: number
     .max(3650 * 86_400_000)
     .optional()
-    .describe("a deadline, counted from now; without it, the old CA ends once no listed certificate holds it up"),
+    .describe(
+      "a deadline, counted from now; without it, an earlier deadline stays, or the old CA ends once no listed certificate holds it up",
+    ),
   force: z
     .boolean()
     .optional()

@@ -499,8 +499,10 @@ export const caStatus = z.object({
     .object({
       fingerprint: text,
       ends_at: text.describe("the deadline; without a deadline, when the last certificate in held_by expires"),
-      has_deadline: z.boolean().optional(),
-      awaits_clients: z.boolean().optional().describe("whether this CA ends once held_by is empty"),
+      awaits_clients: z
+        .boolean()
+        .optional()
+        .describe("true if this CA has no deadline, and ends once held_by is empty"),
     })
     .nullable()
     .describe("the CA that a rotation is replacing"),

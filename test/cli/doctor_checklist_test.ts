@@ -84,7 +84,7 @@ test("the doctor advises a copy of the CA only for a node that a rotation has le
 });
 
 test("a holder is reported as expiring only if it expires before the deadline of the rotation", () => {
-  const previous = { ends_at: "2030-01-02T00:00:00Z", has_deadline: true };
+  const previous = { ends_at: "2030-01-02T00:00:00Z", awaits_clients: false };
   const expiringCertificates = ["2030-01-01T00:00:00Z", previous.ends_at, "2030-01-03T00:00:00Z"].map(
     (expires_at, at) => ({
       serial: `0${at}`,
@@ -98,7 +98,7 @@ test("a holder is reported as expiring only if it expires before the deadline of
 });
 
 test("the doctor advises on each client that holds up a rotation, and counts those beyond ten", () => {
-  const previous = { ends_at: "2030-01-01T00:00:00Z", awaits_clients: true, has_deadline: false };
+  const previous = { ends_at: "2030-01-01T00:00:00Z", awaits_clients: true };
   const holder = { serial: "0A", name: "shop", machine: "web-1", renewable: true, shared: false };
   const findingsOf = (...held_by: object[]) =>
     rotationFindings({ ca: { ...ca, previous, held_by }, machines: new Map() }).map(

@@ -39,6 +39,10 @@ test(
       await b.fails("proa cert rotate --overlap 1h", 0, "all earlier access tokens have ended");
       expect((await b.run("proa doctor")).stdout).toContain("the old CA stays trusted until");
       await a.restart();
+      const repeated = await b.run("proa cert rotate --force");
+      expect(repeated.stdout + repeated.stderr).toMatch(
+        /^ok .* is trusted until .*changes the deadline.* --overlap 0/s,
+      );
       // A client that knows only the old CA works during the overlap.
       await c.ok(asThief);
       await c.fails(asThief.replace("get counter", "token create"), 8, "may only use keys");
@@ -52,7 +56,7 @@ test(
           .on("close", resolve),
       );
 
-      const { status, stdout, stderr } = await b.run("proa cert rotate");
+      const { status, stdout, stderr } = await b.run("proa cert rotate --overlap 0");
       expect(status + stdout + stderr).toMatch(/^0.*the old CA has ended/s);
       await closed;
     } finally {

@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { connectFromEnv } from "../../src/connect.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { withHosts } from "../e2e/host.ts";
-import { rejection } from "../helpers/errors.ts";
 import { obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { leftOut } from "../helpers/tools.ts";
 
@@ -18,18 +17,20 @@ test.skipIf(obstacle !== null)(
     const get = `PROA_CONNECTION=${quoteWord(await host.ok(`${old} context export --for shop`))} proa get k`;
     await host.fails("proa cert rotate", 2, "would lock out the clients of shop");
     const { previous } = JSON.parse(await host.ok("proa cert rotate --overlap 1d --json"));
+    expect(JSON.parse(await host.ok("proa cert rotate --json")).previous).toEqual(previous);
 
     await host.kill("SIGTERM");
     await host.start("proa node start --existing");
     await using client = connectFromEnv({ env: host.options.env, timeoutMs: 30_000 });
-    const refusal = await rejection(client.admin.rotateCa({ replace: previous.fingerprint }));
-    expect(refusal.code).toBe("UPGRADE_NEEDED");
+    expect(await client.admin.rotateCa({ replace: previous.fingerprint })).toMatchObject({ previous });
 
     await host.ok("proa cluster upgrade");
     const status = JSON.parse(await host.ok("proa cert rotate --json"));
     expect(status).toMatchObject({ previous, held_by: [{ name: "shop", renewable: false }] });
     expect(await ci.ok(get)).toBe("v");
     await host.ok(`proa cert revoke ${status.held_by[0].serial}`);
-    expect(await host.ok(`proa cert rotate --replace ${previous.fingerprint}`)).toContain("the old CA has ended");
+    expect(await host.ok(`proa cert rotate --replace ${previous.fingerprint} --overlap 0`)).toContain(
+      "the old CA has ended",
+    );
   }),
 );

@@ -383,8 +383,9 @@ async function checkStarter(scene: Scene, terms: object): Promise<void> {
   expect((await scene.rotate(terms, starter)).previous).toEqual(previous);
   expect(await outcomeOf(scene.rotate({ overlap_ms: 0 }, forger))).toBe(limited);
   expect(await outcomeOf(scene.rotate({ overlap_ms: 0, force: true }, starter))).toBe(limited);
-  const shorter = await scene.rotate({ overlap_ms: hourMs / 2 }, starter);
-  expect(shorter.previous).toMatchObject({ has_deadline: true, awaits_clients: previous.awaits_clients });
+  const shorter = scene.rotate({ overlap_ms: hourMs / 2 }, starter);
+  if (previous.awaits_clients) expect(await outcomeOf(shorter)).toBe(limited); // the clients may renew before that
+  else expect(Date.parse((await shorter).previous.ends_at)).toBeLessThan(Date.parse(previous.ends_at));
   expect(await outcomeOf(scene.rotate({ overlap_ms: 2 * hourMs }, starter))).toBe(limited);
   expect((await starter.certificates()).certificates).not.toEqual([]);
   await scene.rotate({ overlap_ms: 0 }, starter);

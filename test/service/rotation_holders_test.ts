@@ -128,16 +128,15 @@ test("an overlap is a deadline for a holder, and lasts without a holder", () =>
     expect([await hasEndedAfter(dayMs - 1), await hasEndedAfter(1)]).toEqual([false, true]);
   }));
 
-test("a request without an overlap lets an overlap end early, and a repetition writes nothing", () =>
-  withRotation(async ({ node, call, replace, list, rotate, hasEndedAfter }) => {
-    await list();
+test("a request without an overlap leaves a deadline unchanged, also with force", () =>
+  withRotation(async ({ node, call, replace, rotate, hasEndedAfter }) => {
     await rotate({ overlap_ms: 2 * dayMs });
-    await rotate();
     const { records } = node;
     await rotateCa(call, { replace });
-    expect([await hasEndedAfter(dayMs), node.records]).toEqual([false, records]);
-    await list({ revokedAt: start });
-    expect(await hasEndedAfter(0)).toBe(true);
+    expect(node.records).toBe(records);
+    await rotate({ force: true });
+    expect(rotationIn(node.records)).toEqual({ endsAt: start + 2 * dayMs, isForced: true });
+    expect([await hasEndedAfter(2 * dayMs - 1), await hasEndedAfter(1)]).toEqual([false, true]);
   }));
 
 test("a forced rotation leaves a member out only once no client holds it up", () =>

@@ -22,7 +22,12 @@ import { lastRotationText, repeatedRotationError, type RotationTarget, rotationT
 type CaStatus = Json<"caStatus">;
 
 /** The flags of the command, with the whole fingerprint of the CA to end. */
-type Terms = RotationFlags & { readonly replace: string; readonly force: boolean };
+interface Terms extends RotationFlags {
+  readonly replace: string;
+  readonly force: boolean;
+  /** The rest of an earlier overlap, which a command without `--overlap` leaves unchanged. */
+  readonly keptMs: number | undefined;
+}
 
 const timeoutMsDefault = 60_000;
 const attemptMs = 5000;
@@ -37,12 +42,14 @@ export async function rotate(request: RequestOf<"cert rotate">, context: Context
   const { output } = context;
   const before = await adminOf(context).ca();
   const { kind, fingerprint: replace } = rotationTarget(before, { replace: request.replace, overlapMs, force });
-  const terms = { replace, overlapMs, force };
+  const keptMs = kind === "continue" && overlapMs === undefined ? remainingOverlapMs(before) : undefined;
+  const terms = { replace, overlapMs, force, keptMs };
   if (kind === "repeat" && (yes || !isInteractive(output))) throw repeatedRotationError(before, terms);
   const { transport, servers, level } = await adminOf(context).status();
   rememberHosts([{ servers }], context);
   const isGuarded = (level?.agreed ?? 0) >= featureLevels.renewal;
-  if (overlapMs === undefined && kind !== "ended" && !isGuarded) await rejectLockout(before, terms, context);
+  if (overlapMs === undefined && before.previous === null && kind !== "ended" && !isGuarded)
+    await rejectLockout(before, terms, context);
   const { enabled: hasUsers } = await adminOf(context).auth();
   const tokensEnd = !hasUsers || (isGuarded && before.previous !== null) ? null : isGuarded ? "atStart" : "withCa";
   const features: ClusterFeatures = { tokensEnd, hasClusterKey: transport.key !== null };
@@ -52,11 +59,25 @@ export async function rotate(request: RequestOf<"cert rotate">, context: Context
     return isStart && hasUsers ? (await passwordWarning(terms, context)) + question : question;
   });
 
-  const status = await requestAndWait(before, terms, features, context);
+  const status = await requestAndWait(requestFor(terms, isGuarded), { before, terms, features }, context);
   for (const id of status.waiting_for)
     output.note(withKnownHosts(`node ${id} is left out unless it returns before the old CA ends`, context));
   const isSameStep = status.previous?.fingerprint === before.previous?.fingerprint && status.ca === before.ca;
   report(status, isSameStep ? null : features, context);
+}
+
+/** Undefined unless a rotation with a deadline is in progress. */
+function remainingOverlapMs({ previous }: CaStatus): number | undefined {
+  if (previous === null || previous.awaits_clients === true) return undefined;
+  return Math.max(0, Date.parse(previous.ends_at) - Date.now());
+}
+
+/** Null if the command only waits. */
+function requestFor({ replace, overlapMs, force, keptMs }: Terms, isGuarded: boolean): Json<"caRotation"> | null {
+  if (keptMs !== undefined && !force) return null;
+  // Compatibility (0.7.0): its nodes keep a deadline only if the request repeats that deadline.
+  const sentMs = isGuarded ? overlapMs : (overlapMs ?? keptMs);
+  return { replace, force, ...(sentMs !== undefined && { overlap_ms: sentMs }) };
 }
 
 /** Compatibility (0.7.0): its nodes take a request without an overlap for an overlap of 0. */
@@ -87,7 +108,7 @@ function questionOf(
   { tokensEnd }: ClusterFeatures,
 ): string | null {
   if (kind === "ended") return null;
-  if (kind === "continue" && overlapMs === undefined && before.previous?.awaits_clients === true) return null;
+  if (kind === "continue" && overlapMs === undefined) return null;
   const when =
     overlapMs === undefined
       ? "once the listed clients have renewed"
@@ -102,14 +123,12 @@ function questionOf(
 }
 
 async function requestAndWait(
-  before: CaStatus,
-  terms: Terms,
-  features: ClusterFeatures,
+  body: Json<"caRotation"> | null,
+  { before, terms, features }: { readonly before: CaStatus; readonly terms: Terms; readonly features: ClusterFeatures },
   context: Context,
 ): Promise<CaStatus> {
   const { output, globals } = context;
-  const { replace, overlapMs, force } = terms;
-  const body = { replace, force, ...(overlapMs !== undefined && { overlap_ms: overlapMs }) };
+  const { force } = terms;
   const deadline = performance.now() + (globals.timeoutMs ?? timeoutMsDefault);
   let quietUntil = performance.now() + quietMs;
   let hasNamedMembers = false;
@@ -124,7 +143,7 @@ async function requestAndWait(
     try {
       // A new client reads the certificate files again.
       const admin = new Admin(() => clientOf(context, { deadline: performance.now() + attemptMs }));
-      status = await (status === null ? admin.rotateCa(body) : admin.ca());
+      status = await (status === null && body !== null ? admin.rotateCa(body) : admin.ca());
     } catch (error) {
       if (!(error instanceof ProaError) || error.reason === "other_cluster") throw error;
       // The denial of a certificate has a reason, and a password outlasts the rotation.
@@ -166,7 +185,10 @@ async function requestAndWait(
 }
 
 /** Whether the old CA stays after the members have adopted the new CA. */
-function endsLater({ previous, held_by: holders = [] }: CaStatus, { replace, overlapMs }: Terms): boolean {
+function endsLater(
+  { previous, held_by: holders = [] }: CaStatus,
+  { replace, keptMs, overlapMs = keptMs }: Terms,
+): boolean {
   if (previous === null) return false;
   if (previous.fingerprint !== replace) return true;
   return overlapMs === undefined ? holders.length > 0 : overlapMs > 0;

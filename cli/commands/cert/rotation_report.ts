@@ -47,21 +47,24 @@ export function report(status: CaStatus, features: ClusterFeatures | null, conte
 function oldCaText({ previous }: CaStatus): string {
   if (previous === null) return "the old CA has ended";
   if (previous.awaits_clients !== true) return `the old CA is trusted until ${previous.ends_at}`;
-  const deadline = previous.has_deadline === true ? `, or at ${previous.ends_at}` : "";
-  return `the old CA ends once its listed clients have renewed${deadline}`;
+  return "the old CA ends once its listed clients have renewed";
 }
 
 function noteHolders({ previous, held_by: holders = [] }: CaStatus, context: Context): void {
-  if (previous === null || holders.length === 0) return;
-  context.output.note("the old key stays usable until then, and these clients still need the old CA:");
+  if (previous === null) return;
+  if (holders.length > 0)
+    context.output.note("the old key stays usable until then, and these clients still need the old CA:");
   for (const holder of holders.slice(0, namedHoldersMax))
     noteCommand([`  ${holderText(holder)}: `, holderRemedy(holder)].flat(), context);
   if (holders.length > namedHoldersMax)
     noteCommand([`  and ${holders.length - namedHoldersMax} more: `, proa`cert ls`], context);
-  noteCommand(
-    ["to end the old CA now, and lock them out: ", rotationCommand({ replace: previous.fingerprint, overlapMs: 0 })],
-    context,
-  );
+  const end = rotationCommand({ replace: previous.fingerprint, overlapMs: 0 });
+  if (previous.awaits_clients !== true)
+    noteCommand(
+      ["only --overlap changes the deadline; to end the old CA now, and lock out its clients: ", end],
+      context,
+    );
+  else if (holders.length > 0) noteCommand(["to end the old CA now, and lock them out: ", end], context);
 }
 
 /** A rotation that has begun has these effects even if the command fails. */

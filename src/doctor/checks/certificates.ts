@@ -77,7 +77,7 @@ function clientFindings(
   { expiringCertificates = [], isManaged, ca }: Examination,
   reported: Examination["ownCertificate"],
 ): readonly Finding[] {
-  const held = new Set(ca?.previous?.has_deadline === true ? ca.held_by?.map(({ serial }) => serial) : []);
+  const held = new Set(ca?.previous?.awaits_clients === false ? ca.held_by?.map(({ serial }) => serial) : []);
   const all = expiringCertificates.map(({ serial, name, expires_at, missed_by: missedBy, lastsUntil }) => ({
     serial,
     missedBy,
@@ -122,7 +122,6 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
   const finding = (message: string, command: Hint, more: Partial<Finding> = {}): readonly Finding[] => [
     { severity: "warning", check: "certificates", nodes, here: false, message, command, ...more },
   ];
-  // A rotation continues by itself. Repeating its command would replace the overlap that the operator has chosen.
   if (previous !== null && nodes.length > 0) {
     const message = `the old CA stays trusted, because its rotation waits for ${nodesText(nodes)}: start a node that is down, or remove it`;
     return [...finding(message, proa`cluster status`), ...holderFindings(ca)];
@@ -159,7 +158,7 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
 function holderFindings({ previous, held_by: holders = [] }: NonNullable<Examination["ca"]>): readonly Finding[] {
   const advice = (subject: string, command: Hint): Finding => {
     const message =
-      previous?.has_deadline === true
+      previous?.awaits_clients === false
         ? `the end of the old CA at ${previous.ends_at} will lock out ${subject}`
         : `the old CA and its key stay usable, because its rotation waits for ${subject}`;
     return { severity: "advice", check: "certificates", nodes: [], here: false, message, command };

@@ -2,18 +2,16 @@
  * Replaces the CA of a running cluster in two log entries. The first stores the new CA next to the old one. Each node then
  * adopts the new CA (`ca_adoption.ts`). The second ends the old CA, and each node then closes the connections
  * that it had authenticated. The second entry waits for a deadline, or for the listed clients (`ca_holders.ts`).
- * Meanwhile `rotation_guard.ts` limits the credentials of old disks. All state is in cluster records, so any leader completes a rotation.
+ * Meanwhile `guarded_rotation.ts` limits the credentials of old disks. All state is in cluster records, so any leader completes a rotation.
  */
 
 import { operation } from "../operation.ts";
-import { catchUp, afterChange, awaitApplied, type Call, deny } from "../call.ts";
+import { catchUp, afterChange, awaitApplied, type Call } from "../call.ts";
 import type { Json } from "../../api/types.ts";
 import { changeRecords } from "../cluster/records.ts";
 import { allRecords, featureLevels, type RecordChange } from "../../wire/mod.ts";
 import {
-  type Guard,
-  guardIn,
-  guardRecord,
+  rotationChange,
   type Rotation,
   rotationRecord,
   rotationIn,
@@ -28,11 +26,9 @@ import {
 } from "./join_records.ts";
 import { isInheritedCa } from "./inherited_ca.ts";
 import { groupZero } from "../group.ts";
-import { ownCaller } from "../access/access.ts";
-import { endAccessTokens } from "../access/users.ts";
+import { guardRotation, storeEnd, storeStart, storeTerms } from "./guarded_rotation.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
-import { assert } from "../../lib/assert.ts";
-import { invalidRequest, ProaError } from "../../lib/errors.ts";
+import { invalidRequest } from "../../lib/errors.ts";
 import type { ServiceContext } from "../context.ts";
 import { isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt, holdAdoption } from "./ca_adoption.ts";
 import { newestSerialOf } from "../access/certificate_json.ts";
@@ -71,12 +67,13 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
       const current = authorityToRotate(node);
       if (request.replace !== fingerprintOf((current.previous ?? current).cert)) return caStatus(call.context);
       const rotation = requestedRotation(call.context, request);
+      if (JSON.stringify(rotation) === records.get(rotationRecord)?.value) return caStatus(call.context);
       // Not during a rotation, when a holder of the old key could prolong its access to the peer port with it.
       using _hold = current.previous === undefined ? holdAdoption(node) : null;
       const isStored =
         current.previous === undefined
           ? await startRotation(call, records, rotation, request)
-          : await changeRotation(call, records, rotation, request);
+          : await storeTerms(call, records, rotation, request);
       if (!isStored) continue;
       await afterChange(awaitApplied(call));
       return caStatus(call.context);
@@ -92,76 +89,21 @@ async function startRotation(
   request: Json<"caRotation">,
 ): Promise<boolean> {
   const next = await successorOf(requireAuthority(records), call.context);
-  const changes = [rotationChange(records, rotation), ...replacementOf(records, next)];
-  // Compatibility (0.7.0): its nodes enforce no guard, and would sign tokens for a forger with the new secret.
-  if (!hasGuards(call.context)) return changeRecords(call, changes);
-  const guard = { keyId: call.caller.credentials.certificate?.keyId, overlapMs: request.overlap_ms };
-  try {
-    return await endAccessTokens(call, [...changes, guardChange(guard)]);
-  } catch (error) {
-    if (error instanceof ProaError && error.reason === "certificate_limited") return false; // by a concurrent start
-    throw error;
-  }
+  return storeStart(call, [rotationChange(records, rotation), ...replacementOf(records, next)], request);
 }
 
-/** Returns false if the rotation has changed since `records`. */
-async function changeRotation(
-  call: Call,
-  records: Records,
-  requested: Rotation,
-  request: Json<"caRotation">,
-): Promise<boolean> {
-  const { credentials } = call.caller;
-  if (JSON.stringify(requested) === records.get(rotationRecord)?.value) return true;
-  const limit = call.context.access.guard.check(credentials);
-  if (limit === null) return changeRecords(call, [rotationChange(records, requested)]);
-
-  const [current, guard] = [rotationIn(records), guardIn(records)];
-  assert(current !== null && guard !== null, "a certificate is limited without a guarded rotation");
-  const addsForce = requested.isForced && !current.isForced;
-  const isLater = (requested.endsAt ?? Infinity) > (current.endsAt ?? Infinity);
-  if (isLater && !addsForce && request.overlap_ms === guard.overlapMs) return true; // repeats the first request
-  const isStarter = guard.keyId !== undefined && guard.keyId === credentials.certificate?.keyId;
-  if (!isStarter || addsForce || isLater) throw deny(call, limit);
-  // The present terms stay, because the rotation could end later without them.
-  const shortened = { ...current, ...requested, isForced: current.isForced };
-  return changeRecords({ ...call, caller: ownCaller }, [rotationChange(records, shortened)]);
-}
-
-/** Guards the rotation in progress, if it began below the level `renewal` and the cluster has reached that level. */
-export async function guardRotation(call: Call): Promise<void> {
-  const { records } = call.context.node;
-  const rotation = rotationIn(records);
-  if (rotation === null || guardIn(records) !== null || !hasGuards(call.context)) return;
-  await endAccessTokens({ ...call, caller: ownCaller }, [rotationChange(records, rotation), guardChange({})]);
-}
-
-function hasGuards({ node }: ServiceContext): boolean {
-  return node.view(groupZero).level >= featureLevels.renewal;
-}
-
-function guardChange(guard: Guard): RecordChange {
-  return { name: guardRecord, value: JSON.stringify(guard), ifRevision: 0 };
-}
-
-/** Stores or deletes the rotation, unless it has changed since `records`. */
-function rotationChange(records: Records, rotation: Rotation | null): RecordChange {
-  const value = rotation === null ? null : JSON.stringify(rotation);
-  return { name: rotationRecord, value, ifRevision: records.get(rotationRecord)?.revision ?? 0 };
-}
-
-/** A request with an overlap replaces the terms of a rotation in progress. A request without one only adds to them. */
+/** A request with an overlap replaces the terms of a rotation in progress. A request without one can only add `force`. */
 function requestedRotation(context: ServiceContext, request: Json<"caRotation">): Rotation {
   const { node, platform } = context;
   const { replace, overlap_ms: overlapMs, force = false } = request;
   if (overlapMs !== undefined) return { endsAt: platform.wallTime() + overlapMs, isForced: force };
-  const current = rotationIn(node.records) ?? { endsAt: null, isForced: false };
-  const isForced = force || current.isForced;
-  if (node.view(groupZero).level >= featureLevels.renewal) return { ...current, isForced, awaitsClients: true };
+  const current = rotationIn(node.records);
+  if (current !== null) return { ...current, isForced: force || current.isForced };
+  if (node.view(groupZero).level >= featureLevels.renewal) return { endsAt: null, isForced: force };
   // Compatibility (0.7.0): its leader knows only a deadline.
   const users = holdersOfOldCa(context).map(({ certificate }) => certificate.name ?? "");
   if (users.length > 0) throw rotationNeedsUpgradeError(replace, users, force);
-  return { endsAt: Math.min(current.endsAt ?? Infinity, platform.wallTime()), isForced };
+  return { endsAt: platform.wallTime(), isForced: force };
 }
 
 /** Ends the old CA if the rotation is ready for that. Runs on the leader. */
@@ -190,9 +132,7 @@ export async function finishRotation(call: Call): Promise<void> {
     rotationChange(records, null),
     ...replacementOf(records, { cert, key, unknownTo, ended, endedAt, endedFingerprint, missedBy: waiting, exposedBy }),
   ];
-  if (guardIn(records) !== null) await changeRecords(call, [...changes, { name: guardRecord, value: null }], []);
-  // One entry, so that no node signs a delegation token for the old CA with the new secret.
-  else await endAccessTokens(call, changes);
+  await storeEnd(call, records, changes);
 }
 
 /** Records when the last holder has released the old CA, so that a new leader continues the same delay. */
@@ -200,7 +140,7 @@ async function updateRelease(call: Call): Promise<void> {
   const { context } = call;
   const { records } = context.node;
   const stored = rotationIn(records);
-  if (stored?.awaitsClients !== true) return;
+  if (stored?.endsAt !== null) return;
   const { releasedAt, ...held } = stored;
   const isReleased = holdersOfOldCa(context).length === 0;
   if (isReleased === (releasedAt !== undefined)) return;
@@ -248,15 +188,14 @@ function caStatus(context: ServiceContext): Json<"caStatus"> {
 }
 
 function endJson(
-  { endsAt, awaitsClients, releasedAt }: Rotation,
+  { endsAt, releasedAt }: Rotation,
   holders: readonly Holder[],
   now: number,
 ): Omit<NonNullable<Json<"caStatus">["previous"]>, "fingerprint"> {
   const lastExpiry = holders.reduce((last, { expiresAt }) => Math.max(last, expiresAt), releasedAt ?? now);
   return {
     ends_at: isoText(endsAt ?? lastExpiry),
-    has_deadline: endsAt !== null,
-    awaits_clients: awaitsClients === true,
+    awaits_clients: endsAt === null,
   };
 }
 

@@ -50,11 +50,9 @@ export interface Authority extends KeyPair {
 
 /** Times are in milliseconds since 1970. Below the level `renewal`, a rotation has a deadline and awaits no clients. */
 export interface Rotation {
-  /** The deadline, from which the old CA ends even if clients hold it up. Null if there is none. */
+  /** The deadline, at which the old CA ends whatever its clients do. Null if the rotation awaits the listed clients. */
   readonly endsAt: number | null;
-  /** Set if the old CA also ends once no listed client holds it up. */
-  readonly awaitsClients?: true;
-  /** When the old CA may end for that reason. The leader sets it while no listed client holds up that CA. */
+  /** Without a deadline: when the old CA may end. The leader sets it while no listed client holds up that CA. */
   readonly releasedAt?: number;
   /** Whether a quorum suffices, instead of all members. */
   readonly isForced: boolean;
@@ -75,6 +73,12 @@ export function guardIn(records: Records): Guard | null {
 export function rotationIn(records: Records): Rotation | null {
   const record = records.get(rotationRecord);
   return record === null ? null : (JSON.parse(record.value) as Rotation);
+}
+
+/** Stores or deletes the rotation, unless it has changed since `records`. */
+export function rotationChange(records: Records, rotation: Rotation | null): RecordChange {
+  const value = rotation === null ? null : JSON.stringify(rotation);
+  return { name: rotationRecord, value, ifRevision: records.get(rotationRecord)?.revision ?? 0 };
 }
 
 /** The cluster's CA; null if the cluster was not created with `--init`. */

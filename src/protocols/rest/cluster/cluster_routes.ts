@@ -15,7 +15,7 @@ import { agreeOnLevel } from "../../../service/cluster/level.ts";
 import { backupStatus } from "../../../service/backup/schedule.ts";
 import type { Json } from "../../../api/types.ts";
 import { ownCaller } from "../../../service/access/access.ts";
-import { guardRotation } from "../../../service/join/ca_rotation.ts";
+import { guardRotation } from "../../../service/join/guarded_rotation.ts";
 import { authorityIn } from "../../../service/join/join_records.ts";
 
 export const clusterHandlers = routeHandlers({

@@ -34,6 +34,7 @@ interface Context {
 const pollMs = 200;
 
 export class Administrator {
+  private lastReplaced: string | null = null;
   /** The nodes that a rotation has reported as left out, until they get a copy of the CA. */
   readonly leftOut = new Set<Host>();
   private readonly contexts = new Map<Host, Context>();
@@ -167,10 +168,14 @@ export class Administrator {
     });
   }
 
-  /** Starts the rotation that replaces `ca`, or changes its end. Without `overlapMs`, it waits for the clients. */
+  /** Starts the rotation that replaces `ca`, or changes its end. Without `overlapMs`, it keeps its deadline or waits for the clients. */
   async rotate(ca: string, overlapMs: number | undefined, force: boolean): Promise<void> {
     const { cluster, revocations } = this;
-    revocations.requested = { endsAt: cluster.wallTime() + (overlapMs ?? 0), isForced: force };
+    revocations.requested =
+      overlapMs === undefined && ca === this.lastReplaced
+        ? { ...revocations.requested, isForced: force || revocations.requested.isForced }
+        : { endsAt: cluster.wallTime() + (overlapMs ?? 0), isForced: force };
+    this.lastReplaced = ca;
     const request = { replace: cluster.cryptography.fingerprintOf(ca), overlap_ms: overlapMs, force };
     const overlap = overlapMs === undefined ? "no deadline" : `an overlap of ${overlapMs} ms`;
     const description = `rotate the CA with ${overlap}${force ? " and --force" : ""}`;
