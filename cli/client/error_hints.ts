@@ -17,6 +17,8 @@ import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.t
 import { type Flag, mapCommands } from "../../src/lib/connected_command.ts";
 import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
 import { quoteLine, unsetCommand, optionWords, operandWords } from "../../src/lib/shell_quote.ts";
+import { durationText } from "../../src/lib/duration.ts";
+import { lifetimeMsMin } from "../../src/lib/export_advice.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
 import { isTypableKey, percentEncode } from "../../src/lib/key_text.ts";
 
@@ -185,24 +187,36 @@ async function exportCommand(
   saved: SavedContext,
   readCertificate: (() => string) | null,
 ): Promise<{ readonly file: string; readonly command: string }> {
-  const user = saved.user ?? (readCertificate === null ? "USER" : await ownerOf(readCertificate));
+  const { name = "USER", shortLifetimeMs } = readCertificate === null ? {} : await termsOf(readCertificate);
+  const user = saved.user ?? name;
   const file = `${user.replaceAll(/[^\w@.]/g, "_")}.json`;
   // A certificate would let the user sign in without the password.
   const hasOnlyPassword = saved.user !== undefined && readCertificate === null;
   const options = [
     ...optionWords("for", user),
     ...(hasOnlyPassword ? ["--no-certificate"] : []),
+    ...(shortLifetimeMs === undefined ? [] : ["--lifetime", durationText(shortLifetimeMs)]),
     ...(saved.space ? ["--space", saved.space] : []),
   ];
-  return { file, command: `proa context export ${quoteLine([file, ...options])}` };
+  // A context does not record whether its certificate was renewable.
+  const limit = shortLifetimeMs === undefined ? "" : "; add --no-renew if the access is meant to end";
+  return { file, command: `proa context export ${quoteLine([file, ...options])}${limit}` };
 }
 
-async function ownerOf(readCertificate: () => string): Promise<string> {
+/** The user of a certificate, and its lifetime if that is less than the default. */
+async function termsOf(
+  readCertificate: () => string,
+): Promise<{ readonly name?: string; readonly shortLifetimeMs?: number }> {
   const { certificateDetails, parseCertificate } = await import("../../src/net/tls/inspect.ts");
+  const { certificateLifetimeMsDefault } = await import("../../src/net/tls/member_certificate.ts");
+  const { backdateMs } = await import("../../src/net/tls/issue_time.ts");
   try {
-    return certificateDetails(parseCertificate(readCertificate(), "the certificate")).name;
+    const { name, from, until } = certificateDetails(parseCertificate(readCertificate(), "the certificate"));
+    const lifetimeMs = until.getTime() - from.getTime() - backdateMs;
+    const isShort = lifetimeMs >= lifetimeMsMin && lifetimeMs < certificateLifetimeMsDefault;
+    return { name, ...(isShort && { shortLifetimeMs: lifetimeMs }) };
   } catch {
-    return "USER"; // the certificate is missing or corrupt
+    return {}; // the certificate is missing or corrupt
   }
 }
 

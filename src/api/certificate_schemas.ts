@@ -14,6 +14,9 @@ export const clientCertificate = z.strictObject({
   renewable: boolean
     .optional()
     .describe("whether its client can renew it; absent for that of a host, and until the cluster knows its key"),
+  lifetime_ms: number
+    .optional()
+    .describe("the lifetime that it was issued with; absent until the cluster knows its key"),
   contested: boolean.optional().describe("set if clients have presented it with different keys, so one is forged"),
   missed_by: z.array(text).optional().describe("only in `expiring`: the machines that have missed their renewal"),
   machines: z

@@ -514,6 +514,7 @@ export const caStatus = z.object({
         machine: text.nullable().describe("null if no machine has presented the certificate"),
         renewable: z.boolean(),
         shared: z.boolean().describe("whether other machines use the same key"),
+        lifetime_ms: z.number().optional().describe("the lifetime that it was issued with; absent if unknown"),
         expires_at: text,
       }),
     )

@@ -2,7 +2,7 @@
 import { durationText } from "./duration.ts";
 import { type Hint, hintText, proa, type SuggestedCommand } from "./errors.ts";
 import { forCluster } from "./connected_command.ts";
-import { optionWords } from "./shell_quote.ts";
+import { lifetimeUntil, replacementExport } from "./export_advice.ts";
 
 export interface RotationFlags {
   /** The fingerprint of the CA to end. The command needs it for a CA that a rotation has made, unless that CA is exposed. */
@@ -19,6 +19,8 @@ export interface CaHolder {
   readonly machine: string | null;
   readonly renewable: boolean;
   readonly shared: boolean;
+  readonly lifetime_ms?: number | undefined;
+  readonly expires_at: string;
 }
 
 /** A fleet can have thousands of holders. `proa cert ls` lists all of them. */
@@ -55,10 +57,17 @@ export function holderText({ serial, name, machine }: CaHolder): string {
 }
 
 /** What makes `holder` release the old CA. */
-export function holderRemedy({ serial, name, machine, renewable, shared }: CaHolder): Hint {
+export function holderRemedy(
+  holder: CaHolder,
+  { hasSpaces, now }: { readonly hasSpaces: boolean; readonly now: number },
+): Hint {
+  const { serial, name, machine, renewable, shared } = holder;
   const revoke = proa`cert revoke ${serial}`;
-  const replace = [proa`context export FILE ${optionWords("for", name)}`, ", and then run ", revoke];
-  if (!renewable) return ["give its clients a new file from ", ...replace];
+  const lifetimeMs = renewable ? holder.lifetime_ms : lifetimeUntil(Date.parse(holder.expires_at), now);
+  const replace = [replacementExport({ name, lifetimeMs, noRenew: !renewable, hasSpaces }), ", and then run ", revoke];
+  // Format (0.7.0): a record without a key does not show whether its access was meant to end.
+  const lasting = holder.lifetime_ms === undefined ? ["; for lasting access, omit --lifetime and --no-renew"] : [];
+  if (!renewable) return ["give its clients a new file from ", ...replace, ...lasting];
   if (machine === null)
     return ["use its context once, or give a client without a context a new file from ", ...replace];
   const end = rotationCommand({ overlapMs: 0 });

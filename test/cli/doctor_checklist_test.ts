@@ -4,6 +4,7 @@ import { backupFindings } from "../../src/doctor/checks/backups.ts";
 import { certificateFindings, rotationFindings } from "../../src/doctor/checks/certificates.ts";
 import { checklistFindings } from "../../src/doctor/checks/checklist.ts";
 import { examinationOf } from "./reports.ts";
+import { holderRemedy } from "../../src/lib/rotation_advice.ts";
 import { hintText } from "../../src/lib/errors.ts";
 
 const adviceOf = (more: object): readonly string[] =>
@@ -64,7 +65,8 @@ test("an inherited CA is reported unless the nodes do not use it, or a rotation 
 test("the doctor names the CA in a rotation that could pass for a repetition, and leaves a running rotation alone", () => {
   const commandFor = (status: object, certificates: readonly object[] = []) =>
     hintText(
-      rotationFindings({ ca: { ...ca, ...status }, machines: new Map([[1, { certificates }]]) })[0]?.command ?? "",
+      rotationFindings({ ca: { ...ca, ...status }, machines: new Map([[1, { certificates }]]), spaces: [] })[0]
+        ?.command ?? "",
     );
   const previous = { ends_at: "2030-01-01T00:00:00Z" };
   expect(commandFor({ previous })).toStartWith("proa context export");
@@ -76,7 +78,11 @@ test("the doctor names the CA in a rotation that could pass for a repetition, an
 });
 
 test("the doctor advises a copy of the CA only for a node that a rotation has left out", () => {
-  const findings = rotationFindings({ ca: { ...ca, missed_by: [2], waiting_for: [3] }, machines: new Map() });
+  const findings = rotationFindings({
+    ca: { ...ca, missed_by: [2], waiting_for: [3] },
+    machines: new Map(),
+    spaces: [],
+  });
   expect(findings.map(({ nodes, command }) => [nodes, hintText(command).includes("ca.key")])).toEqual([
     [[2], true],
     [[3], false],
@@ -97,11 +103,30 @@ test("a holder is reported as expiring only if it expires before the deadline of
   expect(findings.map(({ message }) => message)).toEqual([expect.stringContaining("certificate 00 of shop")]);
 });
 
+test("the export that replaces a holder keeps its limits, and asks for its space", () => {
+  const holder = { serial: "0A", name: "ci", machine: null, shared: false, expires_at: "1970-01-01T08:00:00Z" };
+  const exportFor = (fields: object, hasSpaces = false) =>
+    /proa context export FILE --for ci ([^,]*)/.exec(
+      hintText(holderRemedy({ ...holder, ...fields }, { hasSpaces, now: 1 })),
+    )?.[1];
+  expect(exportFor({ renewable: true, lifetime_ms: 600_000 }, true)).toBe("--lifetime 10m --space SPACE");
+  expect(exportFor({ renewable: false, lifetime_ms: 86_400_000 })).toBe("--lifetime 479m --no-renew");
+  expect(exportFor({ renewable: false })).toBe("--lifetime 479m --no-renew");
+});
+
 test("the doctor advises on each client that holds up a rotation, and counts those beyond ten", () => {
   const previous = { ends_at: "2030-01-01T00:00:00Z", awaits_clients: true };
-  const holder = { serial: "0A", name: "shop", machine: "web-1", renewable: true, shared: false };
+  const holder = {
+    serial: "0A",
+    name: "shop",
+    machine: "web-1",
+    renewable: true,
+    shared: false,
+    lifetime_ms: 60_000,
+    expires_at: previous.ends_at,
+  };
   const findingsOf = (...held_by: object[]) =>
-    rotationFindings({ ca: { ...ca, previous, held_by }, machines: new Map() }).map(
+    rotationFindings({ ca: { ...ca, previous, held_by }, machines: new Map(), spaces: [] }).map(
       ({ severity, message, command }) => `${severity}: ${message} → ${hintText(command)}`,
     );
   expect(findingsOf(holder, { ...holder, shared: true }, { ...holder, machine: null, renewable: false })).toEqual([

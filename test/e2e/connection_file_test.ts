@@ -160,8 +160,8 @@ test(
     await laptop.ok(`proa context import ${a.home}/ada.json --name prod`);
     const advice = async (): Promise<string> =>
       /the client certificate .* → (.*)/.exec((await laptop.run("proa doctor --context prod")).stdout)?.[1] ?? "none";
-    const [, onHost, here] = /host: (proa .*); copy .* here: (proa .*)/.exec(await advice()) ?? [];
-    expect(onHost).toBe("proa context export a_d_a.json --for 'a d;a'");
+    const [, onHost, here] = /host: (proa .*); add --no-renew .*; copy .* here: (proa .*)/.exec(await advice()) ?? [];
+    expect(onHost).toBe("proa context export a_d_a.json --for 'a d;a' --lifetime 2d");
     await laptop.ok(`HOME=${a.home} ${onHost} && ${here}`);
     expect(await advice()).toBe("none");
   }),
@@ -192,7 +192,9 @@ test(
     await output("proa get a --space default", 5);
     expect(await output("proa get a --space none", 2)).toMatch(/proa space create none --cluster-id \S+$/m);
     expect(await output("proa auth token", 2)).toContain("not a client certificate");
-    expect(await output("proa doctor", 7)).toMatch(/ --for ada --space shop; store .* in PROA_CONNECTION/);
+    expect(await output("proa doctor", 7)).toMatch(
+      / --for ada --lifetime 2d --space shop; .* store .* in PROA_CONNECTION/,
+    );
     expect(JSON.parse(await job.ok("proa context export"))).toEqual({
       ...JSON.parse(file),
       name: "proa",

@@ -54,7 +54,7 @@ test(
       { severity: "critical", here: true },
     ]);
     await a.ok("proa context export secret.json --for ada --days 2");
-    const advice = /^advice .* of ada has no successor.*--for ada/m;
+    const advice = /^advice .* of ada has no successor.*--for ada --lifetime 2d/m;
     await until("the doctor has the list", async () => advice.test((await b.run("proa doctor")).stdout));
 
     await b.ok(`cp -r ${pki} copy && proa cert revoke ${pki}/root.crt && proa get k`);

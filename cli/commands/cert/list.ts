@@ -16,8 +16,8 @@ const notesFor = (oldestCa: string | undefined): Partial<Record<CertificateRow["
     proa`doctor`,
   ],
   expiring: [
-    "no client has renewed the expiring certificates; replace each, and then revoke it: ",
-    proa`context export FILE --for USER`,
+    "no client has renewed the expiring certificates; unless their access is meant to end, follow the remedies of: ",
+    proa`doctor`,
   ],
   contested: [
     "a contested certificate was presented with two keys, so the CA's key has leaked; revoke and replace the certificate, and run: ",

@@ -52,6 +52,7 @@ export async function rotate(request: RequestOf<"cert rotate">, context: Context
     await rejectLockout(before, terms, context);
   const { enabled: hasUsers } = await adminOf(context).auth();
   const tokensEnd = !hasUsers || (isGuarded && before.previous !== null) ? null : isGuarded ? "atStart" : "withCa";
+  const { spaces } = await adminOf(context).spaces();
   const features: ClusterFeatures = { tokensEnd, hasClusterKey: transport.key !== null };
   await confirmAtTerminal({ yes }, output, async () => {
     const question = questionOf(kind, before, terms, features);
@@ -63,7 +64,7 @@ export async function rotate(request: RequestOf<"cert rotate">, context: Context
   for (const id of status.waiting_for)
     output.note(withKnownHosts(`node ${id} is left out unless it returns before the old CA ends`, context));
   const isSameStep = status.previous?.fingerprint === before.previous?.fingerprint && status.ca === before.ca;
-  report(status, isSameStep ? null : features, context);
+  report(status, isSameStep ? null : features, spaces.length > 1, context);
 }
 
 /** Undefined unless a rotation with a deadline is in progress. */

@@ -27,12 +27,12 @@ const wayBack =
   "keeping the owner, and start it";
 
 /** `features` is null if the command has changed nothing. Throws CHECK_FAILED if the new CA is exposed. */
-export function report(status: CaStatus, features: ClusterFeatures | null, context: Context): void {
+export function report(status: CaStatus, features: ClusterFeatures | null, hasSpaces: boolean, context: Context): void {
   const { fingerprint, previous, missed_by: missing } = status;
   const isExposed = status.exposed_to.length > 0;
   if (!isExposed)
     context.output.confirmation(status, `ok the new CA is ${shortFingerprint(fingerprint)}…, and ${oldCaText(status)}`);
-  noteHolders(status, context);
+  noteHolders(status, hasSpaces, context);
   if (features !== null) noteEffects(status, features, context);
   if (missing.length > 0)
     context.output.note(withKnownHosts(`${nodesText(missing)} missed the rotation: ${wayBack}`, context));
@@ -50,12 +50,12 @@ function oldCaText({ previous }: CaStatus): string {
   return "the old CA ends once its listed clients have renewed";
 }
 
-function noteHolders({ previous, held_by: holders = [] }: CaStatus, context: Context): void {
+function noteHolders({ previous, held_by: holders = [] }: CaStatus, hasSpaces: boolean, context: Context): void {
   if (previous === null) return;
   if (holders.length > 0)
     context.output.note("the old key stays usable until then, and these clients still need the old CA:");
   for (const holder of holders.slice(0, namedHoldersMax))
-    noteCommand([`  ${holderText(holder)}: `, holderRemedy(holder)].flat(), context);
+    noteCommand([`  ${holderText(holder)}: `, holderRemedy(holder, { hasSpaces, now: Date.now() })].flat(), context);
   if (holders.length > namedHoldersMax)
     noteCommand([`  and ${holders.length - namedHoldersMax} more: `, proa`cert ls`], context);
   const end = rotationCommand({ replace: previous.fingerprint, overlapMs: 0 });

@@ -21,7 +21,7 @@ export function rejectExpired({ cert }: Connection, source: string): void {
   if (details === null || details.until.getTime() >= Date.now()) return;
   const reason = `the certificate of ${details.name} expired ${formatInstant(details.until)}`;
   throw new ProaError("TLS_FAILED", `Cannot import ${source}: ${reason}`, {
-    hint: `check the clock of this machine, or get a new file from: proa context export ${quoteLine(optionWords("for", details.name))}`,
+    hint: `check the clock of this machine, or export again, with the options of the first export: proa context export ${quoteLine(optionWords("for", details.name))}`,
   });
 }
 

@@ -4,7 +4,8 @@ import type { Finding, Severity } from "../finding.ts";
 import { expiryWarningMs, isMemberName, isOverdue } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
 import { listText, nodesText } from "../../lib/phrases.ts";
-import { forShell, optionWords, quoteAlways } from "../../lib/shell_quote.ts";
+import { forShell, quoteAlways } from "../../lib/shell_quote.ts";
+import { replacementExport } from "../../lib/export_advice.ts";
 import { holderRemedy, holderText, namedHoldersMax, rotationCommand } from "../../lib/rotation_advice.ts";
 import { type Hint, proa } from "../../lib/errors.ts";
 import { backdateMs } from "../../net/tls/issue_time.ts";
@@ -74,30 +75,42 @@ export function certificateFindings(examination: Examination): readonly Finding[
 
 /** Leaves out the certificates that have their own finding. These findings leave the exit code at 0. */
 function clientFindings(
-  { expiringCertificates = [], isManaged, ca }: Examination,
+  { expiringCertificates = [], isManaged, ca, spaces }: Examination,
   reported: Examination["ownCertificate"],
 ): readonly Finding[] {
   const held = new Set(ca?.previous?.awaits_clients === false ? ca.held_by?.map(({ serial }) => serial) : []);
-  const all = expiringCertificates.map(({ serial, name, expires_at, missed_by: missedBy, lastsUntil }) => ({
-    serial,
-    missedBy,
-    lastsUntil: Date.parse(lastsUntil ?? ""),
-    name: name ?? "",
-    until: Date.parse(expires_at ?? ""),
-  }));
+  const all = expiringCertificates.map(
+    ({ serial, name, expires_at, missed_by: missedBy, lastsUntil, renewable, lifetime_ms }) => ({
+      serial,
+      terms: { lifetimeMs: lifetime_ms, noRenew: renewable === false && lifetime_ms !== undefined },
+      missedBy,
+      lastsUntil: Date.parse(lastsUntil ?? ""),
+      name: name ?? "",
+      until: Date.parse(expires_at ?? ""),
+    }),
+  );
   const own = all.filter(({ name, until }) => name === reported?.name && until === reported.until);
   return all
     .filter(({ serial, until }) => !held.has(serial) || until < Date.parse(ca?.previous?.ends_at ?? ""))
     .filter((one) => own.length !== 1 || one !== own[0])
-    .map(({ serial, name, until, missedBy, lastsUntil }) => {
+    .map(({ serial, name, until, missedBy, lastsUntil, terms }) => {
       if (missedBy !== undefined && until >= Date.now()) {
         const subject = `the client certificate of ${name} on ${listText(missedBy)} has missed its renewal, and`;
         const command = [proa`doctor`, " on that machine, which renews the certificate if it can write its context"];
         const finding = expiryFinding(subject, { until, nodes: [], here: false, command, runsElsewhere: true });
         return { ...finding, severity: "advice" };
       }
-      const issue = proa`context export FILE ${optionWords("for", name)} ${isManaged ? [] : ["--ca-key", "CA_KEY"]}`;
-      const command = [issue, `${isManaged ? " on a host" : ""}, and import the file on the client with --replace`];
+      const issue = replacementExport(
+        { ...terms, name, hasSpaces: spaces.length > 0 },
+        isManaged ? [] : ["--ca-key", "CA_KEY"],
+      );
+      // Below level 10, only a host has the CA key.
+      const onHost = isManaged && terms.lifetimeMs === undefined ? " on a host" : "";
+      const command = [
+        ...(terms.noRenew ? ["unless its access is meant to end, run "] : []),
+        issue,
+        `${onHost}, and import the file on the client with --replace`,
+      ];
       const place = missedBy === undefined ? "" : ` on ${listText(missedBy)}`;
       const subject = `the client certificate ${serial} of ${name}${place} has no successor, and`;
       const loser = missedBy === undefined ? "a client that has not renewed it" : listText(missedBy);
@@ -115,22 +128,26 @@ function clientFindings(
     });
 }
 
-export function rotationFindings({ ca, machines }: Examination): readonly Finding[] {
+export function rotationFindings({ ca, machines, spaces }: Examination): readonly Finding[] {
   if (ca === undefined) return [];
   const { fingerprint, previous, exposed_to: exposed } = ca;
   const nodes = [...ca.waiting_for, ...ca.missed_by];
+  const holders = holderFindings(ca, spaces.length > 0);
   const finding = (message: string, command: Hint, more: Partial<Finding> = {}): readonly Finding[] => [
     { severity: "warning", check: "certificates", nodes, here: false, message, command, ...more },
   ];
   if (previous !== null && nodes.length > 0) {
     const message = `the old CA stays trusted, because its rotation waits for ${nodesText(nodes)}: start a node that is down, or remove it`;
-    return [...finding(message, proa`cluster status`), ...holderFindings(ca)];
+    return [...finding(message, proa`cluster status`), ...holders];
   }
-  if (previous?.awaits_clients === true) return holderFindings(ca);
+  if (previous?.awaits_clients === true) return holders;
   if (previous !== null) {
     const message = `the old CA stays trusted until ${previous.ends_at}, and clients that have only that CA are then locked out`;
-    const command = [proa`context export FILE --for USER`, ", and import the file on each such client with --replace"];
-    return [...finding(message, command, { severity: "advice", runsElsewhere: true }), ...holderFindings(ca)];
+    const command = [
+      proa`context export FILE --for USER`,
+      " with the options of its first export, and import the file on each such client with --replace",
+    ];
+    return [...finding(message, command, { severity: "advice", runsElsewhere: true }), ...holders];
   }
   const trusted = [...machines.values()].flatMap(({ certificates }) =>
     certificates.filter(({ kind }) => kind !== "node"),
@@ -155,7 +172,10 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
 }
 
 /** A rotation that waits for clients works as intended, so these findings leave the exit code at 0. */
-function holderFindings({ previous, held_by: holders = [] }: NonNullable<Examination["ca"]>): readonly Finding[] {
+function holderFindings(
+  { previous, held_by: holders = [] }: NonNullable<Examination["ca"]>,
+  hasSpaces: boolean,
+): readonly Finding[] {
   const advice = (subject: string, command: Hint): Finding => {
     const message =
       previous?.awaits_clients === false
@@ -165,7 +185,9 @@ function holderFindings({ previous, held_by: holders = [] }: NonNullable<Examina
   };
   const more = holders.length - namedHoldersMax;
   return [
-    ...holders.slice(0, namedHoldersMax).map((holder) => advice(holderText(holder), holderRemedy(holder))),
+    ...holders
+      .slice(0, namedHoldersMax)
+      .map((holder) => advice(holderText(holder), holderRemedy(holder, { hasSpaces, now: Date.now() }))),
     ...(more > 0 ? [advice(`${more} more ${more === 1 ? "client" : "clients"}`, proa`cert ls`)] : []),
   ];
 }

@@ -27,10 +27,17 @@ export function certificateJson(
     expires_at: timeOf(expiresAt && lastExpiryOf(certificate)),
     revoked_at: timeOf(revokedAt),
     ...(lifetimeMs !== undefined && { renewable: isRenewable(certificate) }),
+    ...lifetimeJson(certificate),
     ...(certificate.missedBy && { missed_by: [...certificate.missedBy] }),
     ...(isContested && { contested: true }),
     ...(machines.length > 0 && revokedAt === undefined && { machines }),
   };
+}
+
+/** The lifetime that an export must repeat to replace the certificate. Empty if the record has none. */
+export function lifetimeJson({ lifetimeMs, fixedLifetimeMs }: StoredCertificate): { readonly lifetime_ms?: number } {
+  const lifetime = lifetimeMs ?? fixedLifetimeMs;
+  return lifetime === undefined ? {} : { lifetime_ms: lifetime };
 }
 
 export function newestSerialOf({ serial, renewedAt }: StoredCertificate): string {

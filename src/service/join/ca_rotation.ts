@@ -31,7 +31,7 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import { invalidRequest } from "../../lib/errors.ts";
 import type { ServiceContext } from "../context.ts";
 import { isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt, holdAdoption } from "./ca_adoption.ts";
-import { newestSerialOf } from "../access/certificate_json.ts";
+import { lifetimeJson, newestSerialOf } from "../access/certificate_json.ts";
 import { isRenewable } from "../access/certificate_records.ts";
 import { hasRenewingClients, type Holder, holdersOf } from "./ca_holders.ts";
 import { rotationNeedsUpgradeError } from "../../api/rotation_level.ts";
@@ -205,6 +205,7 @@ function holderJson({ certificate, machine, expiresAt }: Holder): NonNullable<Js
     name: certificate.name ?? "",
     machine,
     renewable: isRenewable(certificate),
+    ...lifetimeJson(certificate),
     shared: (certificate.machines ?? []).length > 1,
     expires_at: isoText(expiresAt),
   };
