@@ -45,10 +45,10 @@ export const endedAccessMutants: readonly Mutant[] = [
     "",
   ),
   bug(
-    "a follower forwards without naming the holder",
+    "a follower forwards without naming the subject",
     inService("has missed the removal"),
     "src/service/access/revoked_certificates.ts",
-    ", ...holders.map(holderText)",
+    ", ...subjects.map(subjectText)",
     "",
   ),
   bug("an unlisted certificate outlasts its host", inService("listed or not"), ended, "hosts.get(host) ?? ", ""),

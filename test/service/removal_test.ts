@@ -18,7 +18,7 @@ import { rejection } from "../helpers/errors.ts";
 import { clusterId } from "../store/groups/cluster.ts";
 import { encoded, PolicyCluster, put, rules, type Submitted } from "./policy_cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
-import { holderText } from "../../src/service/access/forwarded_certificates.ts";
+import { subjectText } from "../../src/service/access/forwarded_certificates.ts";
 
 const secret = new Uint8Array(0);
 const [add, remove] = [
@@ -156,9 +156,9 @@ test("a serial number of proa has the time of issue, and no other number is take
     expect(earliestIssueOf({ serial: other, validFrom })).toBe(validFrom);
 });
 
-test("the holder of a certificate and the name of a host keep their text", () => {
+test("the subject of a certificate and the name of a host keep their text", () => {
   const host = hostName({ id: 2, clusterId: "0c" });
-  expect(holderText({ name: "sam", issuedAt: 5, keyId: "0a", host })).toBe("~c2Ft~5~0a~host-2-0c");
+  expect(subjectText({ name: "sam", issuedAt: 5, keyId: "0a", host })).toBe("~c2Ft~5~0a~host-2-0c");
 });
 
 /** The leader of three nodes without users, and the outcome of a write that a follower forwards to it. */

@@ -7,9 +7,9 @@ import { hostName } from "../../net/tls/host_subject.ts";
 import { type NodeService, removalOf, removedUserPrefix } from "../../store/groups/mod.ts";
 import { groupZero } from "../group.ts";
 import type { Records } from "../join/join_records.ts";
-import { holdersOf } from "./certificate_holder.ts";
+import { subjectsOf } from "./certificate_subject.ts";
 import { issuedIn } from "./certificate_records.ts";
-import type { CertificateHolder } from "./forwarded_certificates.ts";
+import type { CertificateSubject } from "./forwarded_certificates.ts";
 import type { PresentedCertificates } from "./caller.ts";
 
 interface RemovedName {
@@ -51,20 +51,20 @@ export class EndedCertificates {
   check(credentials: PresentedCertificates): ProaError | null {
     const { users, hosts } = this.current;
     if (users.size + hosts.size === 0) return null;
-    for (const holder of holdersOf(credentials)) {
-      const node = this.removedHostOf(holder);
+    for (const subject of subjectsOf(credentials)) {
+      const node = this.removedHostOf(subject);
       if (node !== null) return removedHostError(node);
-      if (this.isOfRemovedUser(holder)) return removedUserError(holder.name);
+      if (this.isOfRemovedUser(subject)) return removedUserError(subject.name);
     }
     return null;
   }
 
-  isOfRemovedUser({ name, issuedAt, keyId }: Omit<CertificateHolder, "host">): boolean {
+  isOfRemovedUser({ name, issuedAt, keyId }: Omit<CertificateSubject, "host">): boolean {
     const removal = this.current.users.get(name);
     return removal !== undefined && issuedAt <= removal.removedAt && !removal.keyIds.has(keyId);
   }
 
-  private removedHostOf({ host, keyId }: CertificateHolder): number | null {
+  private removedHostOf({ host, keyId }: CertificateSubject): number | null {
     const { hosts } = this.current;
     return hosts.get(host) ?? hosts.get(keyId) ?? null;
   }

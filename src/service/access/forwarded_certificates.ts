@@ -12,15 +12,15 @@
 export interface ForwardedCertificates {
   /** The certificates of the earlier hops, the nearest first. See `certificateId`. */
   readonly ids: readonly string[];
-  /** The holders of those certificates. They follow the ids in the same list. */
-  readonly holders: readonly CertificateHolder[];
+  /** The subjects of those certificates. They follow the ids in the same list. */
+  readonly subjects: readonly CertificateSubject[];
   /** False while users are disabled. */
   readonly hasToken: boolean;
   /** Not verified. Empty if the sender has not vouched for the client. */
   readonly voucher: string;
 }
 
-export interface CertificateHolder {
+export interface CertificateSubject {
   /** The name of the user; empty if no user can have the certificate's name. */
   readonly name: string;
   /** The certificate was not issued before this time. Milliseconds since 1970. */
@@ -30,7 +30,7 @@ export interface CertificateHolder {
   readonly host: string;
 }
 
-const holderPattern = /^~([\w-]{0,171})~(\d{1,15})~([\w-]{0,64})~([\w-]{0,64})$/;
+const subjectPattern = /^~([\w-]{0,171})~(\d{1,15})~([\w-]{0,64})~([\w-]{0,64})$/;
 const idPattern = /^[0-9A-F]{2,128}-[0-9a-f]{1,8}$/;
 /** More than the hops of a request need. A client can send ids too, so the list must be bounded. */
 const idsMax = 16;
@@ -51,18 +51,18 @@ export function readForwardedCertificates(authorization: string | null): Forward
   if (authorization?.includes("..") !== true) return undefined;
   const [, signature, , list = "", voucher = ""] = authorization.split(".", 5);
   const items = list.split(",", idsMax);
-  const holders = items.flatMap((item) => parseHolder(item) ?? []);
-  return { ids: items.filter((id) => idPattern.test(id)), holders, hasToken: signature !== "", voucher };
+  const subjects = items.flatMap((item) => parseSubject(item) ?? []);
+  return { ids: items.filter((id) => idPattern.test(id)), subjects, hasToken: signature !== "", voucher };
 }
 
 /** Safe in a header, and without dots and commas. Compatibility (0.7.0): a node ignores it among the ids of certificates. */
-export function holderText({ name, issuedAt, keyId, host }: CertificateHolder): string {
+export function subjectText({ name, issuedAt, keyId, host }: CertificateSubject): string {
   return `~${Buffer.from(name).toString("base64url")}~${issuedAt}~${keyId}~${host}`;
 }
 
-/** The inverse of {@link holderText}. Null for any other text. */
-function parseHolder(text: string): CertificateHolder | null {
-  const [match, name = "", issuedAt, keyId = "", host = ""] = holderPattern.exec(text) ?? [];
+/** The inverse of {@link subjectText}. Null for any other text. */
+function parseSubject(text: string): CertificateSubject | null {
+  const [match, name = "", issuedAt, keyId = "", host = ""] = subjectPattern.exec(text) ?? [];
   if (match === undefined) return null;
   return { name: Buffer.from(name, "base64url").toString(), issuedAt: Number(issuedAt), keyId, host };
 }

@@ -10,7 +10,7 @@ import { type Call, inDefaultSpace, submit } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { authorityIn } from "../join/join_records.ts";
 import { ownCaller } from "./access.ts";
-import { holdersOf } from "./certificate_holder.ts";
+import { subjectsOf } from "./certificate_subject.ts";
 import { endTest, issuedIn, knownIn, revocationCommands, type StoredCertificate } from "./certificate_records.ts";
 import { revokeCertificate } from "./certificates.ts";
 
@@ -35,7 +35,7 @@ export function isOfHostIn({ caller, context: { node } }: Call, ids: readonly No
   const keyIds = knownIn(node.records).flatMap(({ host }) =>
     host?.clusterId === clusterId && ids.includes(host.node) ? host.keyId : [],
   );
-  return holdersOf(caller.credentials).some(({ host, keyId }) => hosts.includes(host) || keyIds.includes(keyId));
+  return subjectsOf(caller.credentials).some(({ host, keyId }) => hosts.includes(host) || keyIds.includes(keyId));
 }
 
 /** Revokes the listed certificates of the hosts whose removal this node has applied. */

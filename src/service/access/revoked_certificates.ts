@@ -9,11 +9,11 @@ import { groupZero } from "../group.ts";
 import type { Records } from "../join/join_records.ts";
 import { isMemberCertificate } from "./ca_trust.ts";
 import type { PresentedCertificates } from "./caller.ts";
-import { holdersOf } from "./certificate_holder.ts";
+import { subjectsOf } from "./certificate_subject.ts";
 import { certificateIds, keyOf, revokedIn, revokedRecordPrefix } from "./certificate_records.ts";
 import type { EndedCertificates } from "./ended_certificates.ts";
 import type { ExpiredCertificates } from "./expired_certificates.ts";
-import { writeForwardedCertificates, holderText } from "./forwarded_certificates.ts";
+import { writeForwardedCertificates, subjectText } from "./forwarded_certificates.ts";
 import type { NodeCertificates } from "./node_certificates.ts";
 import { clientRejected } from "./access_errors.ts";
 
@@ -94,7 +94,7 @@ export class RevokedCertificates implements Revocations {
         inherited.has(firstSerialOf(serialIn(one)) ?? serialIn(one)) ||
         (revoked.has(serialIn(one)) && !this.isExempt(one, credentials)),
     );
-    if (id === undefined && !holdersOf(credentials).some(({ keyId }) => inherited.has(keyId))) return null;
+    if (id === undefined && !subjectsOf(credentials).some(({ keyId }) => inherited.has(keyId))) return null;
     return clientRejected(
       id === undefined ? "the key of its certificate was revoked" : `its certificate ${serialIn(id)} was revoked`,
       "ask an administrator for a new certificate: see proa help context export",
@@ -140,9 +140,9 @@ export function certificateIdsOf({ certificate, forwarded }: PresentedCertificat
 /** Appends the certificates of `credentials` to a delegation token. Null if there is neither. */
 export function withCertificateIds(token: string | null, credentials: PresentedCertificates): string | null {
   const { certificate, forwarded, commonName } = credentials;
-  // A node that has forwarded the request is no holder, although it may have the name of a removed user.
-  const holders = holdersOf(commonName === null && certificate?.isServer === true ? { forwarded } : credentials);
-  return writeForwardedCertificates(token, [...certificateIdsOf(credentials), ...holders.map(holderText)]);
+  // A node that has forwarded the request is no subject, although it may have the name of a removed user.
+  const subjects = subjectsOf(commonName === null && certificate?.isServer === true ? { forwarded } : credentials);
+  return writeForwardedCertificates(token, [...certificateIdsOf(credentials), ...subjects.map(subjectText)]);
 }
 
 /** Empty for a member of a cluster with its own CA, whose certificate ends with its membership. */
