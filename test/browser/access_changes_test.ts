@@ -15,9 +15,7 @@ test.skipIf(browserIsMissing !== null)(
     const token = await host.token();
     using root = clientOf(host);
     await addUsers(root);
-    await host.ok(
-      "proa context export --for ada > ada.json && proa context export --for eve --days 5 > eve.json",
-    );
+    await host.ok("proa context export --for ada > ada.json && proa context export --for eve --days 5 > eve.json");
     using ada = clientOf(host, { credentials: { user: "ada", password: "pw" } });
     await withPage("about:blank", async (page) => {
       await withUi(page, host, { query: "?view=access" }, async () => {
