@@ -17,7 +17,7 @@ export const renewalRecordMutants: readonly Mutant[] = [
     "true",
   ]),
   bug("an expired record renews", "an expired record", [
-    "certificate_renewal",
+    "valid_record",
     " || lastExpiryOf(record) < context.platform.wallTime()",
     "",
   ]),

@@ -94,7 +94,7 @@ export const renewingClientMutants: readonly Mutant[] = [
   }),
   renewalMutant("a record keeps every certificate of a machine", {
     file: "src/service/access/certificate_machines.ts",
-    find: "machines: [...machines.filter((one) => one !== known), entry]",
+    find: "machines: [...lapsed, ...machines.filter((one) => one !== known), entry]",
     replace: "machines: [entry, ...(record.machines ?? [])]",
   }),
   testedMutant("a renewing key hides the expiry of another", "hides the expiry of no other key", {

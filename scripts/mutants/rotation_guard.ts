@@ -30,7 +30,13 @@ export const rotationGuardMutants: readonly Mutant[] = [
     "body, Rights.onAllKeys",
     "body, Rights.all",
   ),
-  guardMutant("the old key of a host counts as recorded", everyRoute, guard, "host !== undefined", "host === null"),
+  guardMutant(
+    "the old key of a host counts as recorded",
+    everyRoute,
+    guard,
+    "isHostKey(records, certificate.keyId) ?",
+    "false ?",
+  ),
   guardMutant(
     "an expired record still counts",
     "its record has expired",
