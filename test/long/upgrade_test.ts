@@ -129,6 +129,8 @@ test.skipIf(obstacle !== null)(
 
     await first.ok("proa context export early.json --for ada --lifetime 1h");
     await first.fails("proa context export --for ada --no-renew", 3, "proa cluster upgrade");
+    expect(await first.ok("proa context export guest.json --for ada --days 1 --no-renew")).toContain("(not renewable)");
+    await first.ok("proa cert revoke guest.json");
 
     const jobs = join(first.home, "jobs");
     const holder = first.run(`${old} lock job -- sh -c 'echo holder >>jobs; cat release; echo released >>jobs'`);

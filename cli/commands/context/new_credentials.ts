@@ -18,7 +18,7 @@ import { readSigner, type Signer, signCertificate } from "../../../src/net/tls/c
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import { keyIdOf } from "../../../src/net/tls/inspect.ts";
 import { newPrivateKey, publicKeyOf } from "../../../src/net/tls/keys.ts";
-import { certificateLifetimeMsDefault } from "../../../src/net/tls/member_certificate.ts";
+import { certificateLifetimeMsDefault, renewsAfterClaim } from "../../../src/net/tls/member_certificate.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
 
 export type Credentials = Pick<Connection, "user" | "password" | "ca" | "cert" | "key" | "renewable">;
@@ -54,8 +54,8 @@ export async function newCredentials(request: CredentialsRequest, context: Conte
   // Compatibility (0.7.0): its nodes lack the route, and its feature level has no record of keys.
   const needsUpgrade = issued.code === "UPGRADE_NEEDED" || issued.reason === "unknown_route";
   if (!hasOperatorCa && !needsUpgrade) throw issued;
-  if (needsUpgrade && noRenew)
-    throw upgradeError(user, "it cannot record --no-renew, and would renew it after an upgrade");
+  if (needsUpgrade && noRenew && renewsAfterClaim(lifetimeMs ?? certificateLifetimeMsDefault))
+    throw upgradeError(user, "it cannot record --no-renew for a lifetime of 365 days or more");
   const signer = givenSigner ?? signerNextTo(ca);
   if (signer === null) return nameOnly(request, context, { needsUpgrade });
   // Without authentication, a certificate only has to be signed by the CA.
@@ -63,7 +63,7 @@ export async function newCredentials(request: CredentialsRequest, context: Conte
   const days = (lifetimeMs ?? certificateLifetimeMsDefault) / dayMs;
   const signed = await signCertificate(signer, { kind: "client", subject: { commonName: user }, days });
   await addToList(signed.cert, context);
-  return { cert: signed.cert, key: signed.key, ...(hasOperatorCa && { renewable: false }) };
+  return { cert: signed.cert, key: signed.key, ...((hasOperatorCa || noRenew) && { renewable: false }) };
 }
 
 /** Whether the cluster has its own CA, and that CA verifies none of the endpoints of this command. */
