@@ -87,7 +87,9 @@ test("the doctor does not call a certificate expired that the cluster accepts", 
   };
   const accepted = [{ ...entry, expires_at: "9000-01-01T00:00:00.000Z" }];
   expect(messageFor([])).toContain("has no successor, and expired");
-  expect(messageFor(accepted)).toMatch(/may be in use until 9000.*, but a client that has not renewed it lost access/);
+  expect(messageFor(accepted)).toMatch(
+    /may be in use until 9000.*, but any client that has not renewed it lost access/,
+  );
   expect(messageFor(accepted, { missed_by: ["b"] })).toMatch(/may be in use until 9000.*, but b lost access/);
 });
 

@@ -113,7 +113,7 @@ function clientFindings(
       ];
       const place = missedBy === undefined ? "" : ` on ${listText(missedBy)}`;
       const subject = `the client certificate ${serial} of ${name}${place} has no successor, and`;
-      const loser = missedBy === undefined ? "a client that has not renewed it" : listText(missedBy);
+      const loser = missedBy === undefined ? "any client that has not renewed it" : listText(missedBy);
       const isOutlasted = until <= Date.now() && until < lastsUntil;
       return {
         ...expiryFinding(subject, { until, nodes: [], here: false, command }),
