@@ -81,7 +81,7 @@ test(
     await b.rotate(3_600_000);
     await a.fails("proa cluster remove 2", 0, "until you run: proa cert rotate --endpoints");
     await b.kill();
-    const exposed = await a.run("proa cert rotate");
+    const exposed = await a.run("proa cert rotate --overlap 0");
     expect(exposed.stderr).toMatch(/join tokens have ended.*node 2 left during the rotation/s);
     expect(exposed.stderr).toContain("replace the new CA too: proa cert rotate --replace ");
     expect(exposed.status).toBe(7);
