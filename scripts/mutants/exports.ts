@@ -11,8 +11,8 @@ function bug(name: string, scenario: Scenario, edit: Edit): Mutant {
 export const exportMutants: readonly Mutant[] = [
   bug("a host exports its own key", issuing, {
     file: "cli/commands/context/export.ts",
-    find: "...own, ...issued }",
-    replace: "...issued, ...own }",
+    find: "...own,\n    ...issued,",
+    replace: "...issued,\n    ...own,",
   }),
   bug("an undelivered certificate stays listed", issuing, {
     file: "cli/commands/context/export.ts",

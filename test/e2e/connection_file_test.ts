@@ -51,7 +51,7 @@ test(
     await a.admin.changeUser("ada", { password: "secret" });
     const fields = async (flags: string): Promise<string> =>
       Object.keys(JSON.parse(await b.ok(`proa context export ${flags}`)) as object)
-        .slice(4)
+        .slice(5)
         .join();
     expect(await fields("--context ada --user ada:secret")).toBe("user,ca");
     expect(await fields("--context ada --user ada:secret --with-password")).toBe("user,password,ca");

@@ -115,7 +115,7 @@ test(
     await a.admin.changeUser("ada", { password: "secret" });
     await a.fails("proa context export --for ada --no-renew", 2, "--ca-key");
     await a.ok("proa context export named.json --for ada");
-    expect(Object.keys(fileOn(a, "named.json")).slice(4)).toEqual(["user", "ca"]);
+    expect(Object.keys(fileOn(a, "named.json")).slice(5)).toEqual(["user", "ca"]);
     expect(await validUsers(a)).toEqual(["ada", "ada"]);
   }),
 );
