@@ -318,8 +318,12 @@ export function syncDirectory(directory: string): void {
 
 /** Where `fsync` is denied, a synchronous write of the same content makes the file durable. */
 function syncFile(descriptor: number, path: string): void {
-  if (orNull(() => void fs.fsyncSync(descriptor), sandboxCode) === null)
+  try {
+    fs.fsyncSync(descriptor);
+  } catch (error) {
+    if (errorCode(error) !== sandboxCode) throw error;
     fs.writeFileSync(path, fs.readFileSync(path), { flag: "rs+" });
+  }
 }
 
 function syncPath(path: string, flags: "r" | "r+"): void {
