@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { adminOf } from "../../client/admin.ts";
 import { tlsPathsOf } from "../../client/security.ts";
-import { isHostCertificate } from "../../../src/client/host_certificate.ts";
+import { isHostCertificate } from "../../../src/client/context/files.ts";
 import { connectedText } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";

@@ -14,7 +14,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { type Connection, connectionText } from "../../../src/client/connection_file.ts";
 import { asContextName, isContextName } from "../../../src/lib/context_name.ts";
-import { isHostCertificate } from "../../../src/client/host_certificate.ts";
+import { isHostCertificate } from "../../../src/client/context/files.ts";
 import { asProaError, proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
 import { optionWords, quoteLine, quoteWord } from "../../../src/lib/shell_quote.ts";

@@ -1,6 +1,6 @@
 /** Gives a saved context its keeper. Every command loads this file, so the code that writes is loaded on first use. */
 import { accessSync, constants, existsSync, statSync } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import process from "node:process";
 import { unlessFailed } from "../../lib/errors.ts";
 import { canonicalPath } from "../../lib/same_file.ts";
@@ -20,7 +20,6 @@ import {
   withChangedFiles,
 } from "../contexts.ts";
 import type { Authentication } from "../credentials.ts";
-import { isHostCertificate } from "../host_certificate.ts";
 import { ContextKeeper, type KeeperOptions } from "./keeper.ts";
 import { shortHash } from "./state.ts";
 import type { CertificateFacts, ContextChange, ContextStorage, StoredContext } from "./storage.ts";
@@ -62,6 +61,12 @@ function canWrite(file: string, directory: string): boolean {
   if (!isAllowed(dirname(target))) return false;
   const paths = [target, dirname(target), existsSync(directory) ? directory : dirname(file)];
   return !mayReadUserIds() || paths.every((path) => succeeds(() => accessSync(path, constants.W_OK)));
+}
+
+/** Whether `path` is the certificate of root in a directory `pki`. Its node renews it, and updates the context that uses it. */
+export function isHostCertificate(path: string | null): boolean {
+  const member = path !== null && basename(path) === "root.crt" ? join(dirname(path), "member.json") : null;
+  return member !== null && isPermitted({ name: "read", path: member }) && existsSync(member);
 }
 
 /** A process in another container seems to have ended, which only costs a second request. */
