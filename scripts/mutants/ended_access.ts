@@ -18,7 +18,7 @@ export const endedAccessMutants: readonly Mutant[] = [
   bug("a listed certificate outlasts its user", afterRemoval, users, "...(revocations ?? []),", ""),
   bug(
     "a full list leaves a time for unlisted certificates",
-    inStore("cover a renewal that a restore has lost"),
+    inStore("do not fit"),
     users,
     " || revocations === null",
     "",

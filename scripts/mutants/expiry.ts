@@ -31,7 +31,7 @@ export const expiryMutants: readonly Mutant[] = [
       replace: "true",
     },
     expiryTests,
-    'claiming to be a node (hosts: ["app',
+    "claiming to be a node",
   ),
   mutant(
     "the connections of a node end with its old certificate",

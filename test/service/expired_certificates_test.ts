@@ -78,18 +78,18 @@ test("a jump of the wall clock ends a certificate that had years left", () =>
     await until(() => !connection.isOpen);
   }));
 
-test.each([[[]], [["app.example"]]])(
-  "a client cannot keep its connection by claiming to be a node (hosts: %j)",
-  (hosts) =>
-    inVirtualTime(async (scene) => {
-      const material = await (await virtualTls(scene)).issue("ada", 1000, hosts);
+test("a client cannot keep its connection by claiming to be a node", () =>
+  inVirtualTime(async (scene) => {
+    const tls = await virtualTls(scene);
+    for (const hosts of [[], ["app.example"]]) {
+      const material = await tls.issue("ada", 1000, hosts);
       const { connection, read } = rpcTo(scene.follower, material, { "x-proa-peer": "yes", "x-proa-hops": "0" });
       expect((await read()).kind).toBe("done");
       await scene.world.sleep(1000);
       expect(await read()).toMatchObject({ error: { message: expect.stringContaining("of ada expired") } });
       await until(() => !connection.isOpen);
-    }),
-);
+    }
+  }));
 
 test.each([
   ["DNS:a.db.example", true],

@@ -69,12 +69,12 @@ test("a rejected removal, and a removal below level 10, change no record", () =>
   expect([...names(), ...old.names()]).toEqual([]);
 });
 
-test.each([
-  ["a renewal on a clock that is ahead", { lifetimeMs: 1000 }, 3_602_000],
-  ["a renewal that a restore has lost", { mayLastUntil: 5000 }, 5000],
-])(
-  "a removal whose revocations do not fit keeps those that cover %s, and lets no unlisted certificate count",
-  (_, fields, endsAt) => {
+test("a removal whose revocations do not fit lets no unlisted certificate count", () => {
+  // A revocation may cover a renewal from a clock that is ahead, or one that a restore has lost.
+  for (const [fields, endsAt] of [
+    [{ lifetimeMs: 1000 }, 3_602_000],
+    [{ mayLastUntil: 5000 }, 5000],
+  ] as const) {
     const { store, records, addAndRemove, names } = storeAt(10);
     const revoked = { revokedAt: 1000, expiresAt: 1000, ...fields };
     records(...Array.from({ length: removalRevocationsMax }, (_, at) => certificate("revoked", `F${at}`, revoked)));
@@ -83,8 +83,8 @@ test.each([
     expect(removalOf(store.records, "sam")?.removedAt).toBeNull();
     addAndRemove("ada", endsAt + 1);
     expect(names()).toEqual(["user/removed/sam", "certificate/revoked/0B", "user/removed/ada"]);
-  },
-);
+  }
+});
 
 test("a removal succeeds although the records are full, which can then only shrink", () => {
   const { store, records, addAndRemove, names } = storeAt(10);
