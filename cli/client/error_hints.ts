@@ -21,6 +21,8 @@ import { durationText } from "../../src/lib/duration.ts";
 import { lifetimeMsMin } from "../../src/lib/export_advice.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
 import { isTypableKey, percentEncode } from "../../src/lib/key_text.ts";
+import { backdateMs } from "../../src/net/tls/issue_time.ts";
+import { certificateLifetimeMsDefault } from "../../src/net/tls/member_certificate.ts";
 
 export interface FailedCommand {
   readonly declared: Pick<Command, "options" | "readsThenWrites" | "writesManyKeys">;
@@ -208,8 +210,6 @@ async function termsOf(
   readCertificate: () => string,
 ): Promise<{ readonly name?: string; readonly shortLifetimeMs?: number }> {
   const { certificateDetails, parseCertificate } = await import("../../src/net/tls/inspect.ts");
-  const { certificateLifetimeMsDefault } = await import("../../src/net/tls/member_certificate.ts");
-  const { backdateMs } = await import("../../src/net/tls/issue_time.ts");
   try {
     const { name, from, until } = certificateDetails(parseCertificate(readCertificate(), "the certificate"));
     const lifetimeMs = until.getTime() - from.getTime() - backdateMs;
