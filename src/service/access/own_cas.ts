@@ -1,7 +1,7 @@
 /** The CAs in the applied record, parsed once, and which of them has signed the certificate of a connection. */
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
-import type { ServiceContext } from "../context.ts";
-import { caRecord } from "../join/join_records.ts";
+import { caRecord, type Records } from "../join/join_records.ts";
+import type { ServicePlatform } from "../platform.ts";
 import { ownCasIn } from "./certificate_records.ts";
 
 export interface OwnCa {
@@ -13,8 +13,8 @@ export interface OwnCa {
 }
 
 export interface CaContext {
-  readonly node: Pick<ServiceContext["node"], "records">;
-  readonly platform: Pick<ServiceContext["platform"], "cryptography" | "wallTime">;
+  readonly node: { readonly records: Records };
+  readonly platform: Pick<ServicePlatform, "cryptography" | "wallTime">;
 }
 
 const none: readonly OwnCa[] = [];
