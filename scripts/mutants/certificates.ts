@@ -39,10 +39,10 @@ export const certificateMutants: readonly Mutant[] = [
     find: "if (host !== undefined) return",
     replace: "if (host !== undefined || !machines) return",
   }),
-  holderMutant("a plain rotation drops the deadline of an overlap", "an overlap is a deadline", {
+  holderMutant("a plain request ends an overlap that a client needs", "an overlap is a deadline", {
     file: rotation,
-    find: "{ ...current, isForced: force ||",
-    replace: "{ endsAt: null, isForced: force ||",
+    find: "current.endsAt === null || holdersOfOldCa(context).length > 0",
+    replace: "current.endsAt === null",
   }),
   wholeMutant(
     "edge: certificates: an old disk is a peer of a node that missed the end",

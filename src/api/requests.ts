@@ -75,7 +75,7 @@ export const caRotation = z.strictObject({
     .max(3650 * 86_400_000)
     .optional()
     .describe(
-      "a deadline, counted from now; without it, an earlier deadline stays, or the old CA ends once no listed certificate holds it up",
+      "a deadline, counted from now; without it, the old CA ends once no listed certificate holds it up; an earlier deadline stays if one does, or with force",
     ),
   force: z
     .boolean()

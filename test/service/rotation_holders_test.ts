@@ -128,12 +128,16 @@ test("an overlap is a deadline for a holder, and lasts without a holder", () =>
     expect([await hasEndedAfter(dayMs - 1), await hasEndedAfter(1)]).toEqual([false, true]);
   }));
 
-test("a request without an overlap leaves a deadline unchanged, also with force", () =>
-  withRotation(async ({ node, call, replace, rotate, hasEndedAfter }) => {
+test("a request without an overlap ends an overlap that no listed client needs", () =>
+  withRotation(async ({ rotate, hasEndedAfter }) => {
     await rotate({ overlap_ms: 2 * dayMs });
-    const { records } = node;
-    await rotateCa(call, { replace });
-    expect(node.records).toBe(records);
+    await rotate();
+    expect(await hasEndedAfter(0)).toBe(true);
+  }));
+
+test("a request that only adds force leaves a deadline unchanged", () =>
+  withRotation(async ({ node, rotate, hasEndedAfter }) => {
+    await rotate({ overlap_ms: 2 * dayMs });
     await rotate({ force: true });
     expect(rotationIn(node.records)).toEqual({ endsAt: start + 2 * dayMs, isForced: true });
     expect([await hasEndedAfter(2 * dayMs - 1), await hasEndedAfter(1)]).toEqual([false, true]);

@@ -92,13 +92,20 @@ async function startRotation(
   return storeStart(call, [rotationChange(records, rotation), ...replacementOf(records, next)], request);
 }
 
-/** A request with an overlap replaces the terms of a rotation in progress. A request without one can only add `force`. */
+/**
+ * A request with an overlap replaces the terms of a rotation in progress. Without one, it adds `force`, or else ends an overlap
+ * that no listed client needs.
+ */
 function requestedRotation(context: ServiceContext, request: Json<"caRotation">): Rotation {
   const { node, platform } = context;
   const { replace, overlap_ms: overlapMs, force = false } = request;
   if (overlapMs !== undefined) return { endsAt: platform.wallTime() + overlapMs, isForced: force };
   const current = rotationIn(node.records);
-  if (current !== null) return { ...current, isForced: force || current.isForced };
+  if (current !== null) {
+    if (force) return { ...current, isForced: true };
+    if (current.endsAt === null || holdersOfOldCa(context).length > 0) return current;
+    return { ...current, endsAt: Math.min(current.endsAt, releaseTimeOf(context)) };
+  }
   if (node.view(groupZero).level >= featureLevels.renewal) return { endsAt: null, isForced: force };
   // Compatibility (0.7.0): its leader knows only a deadline.
   const users = holdersOfOldCa(context).map(({ certificate }) => certificate.name ?? "");
@@ -144,9 +151,13 @@ async function updateRelease(call: Call): Promise<void> {
   const { releasedAt, ...held } = stored;
   const isReleased = holdersOfOldCa(context).length === 0;
   if (isReleased === (releasedAt !== undefined)) return;
-  const delayMs = hasRenewingClients(records) ? releaseDelayMs : 0;
-  const rotation: Rotation = isReleased ? { ...held, releasedAt: context.platform.wallTime() + delayMs } : held;
+  const rotation: Rotation = isReleased ? { ...held, releasedAt: releaseTimeOf(context) } : held;
   await changeRecords(call, [rotationChange(records, rotation)]);
+}
+
+/** When an old CA that has no holder now may end. */
+function releaseTimeOf({ node, platform }: ServiceContext): number {
+  return platform.wallTime() + (hasRenewingClients(node.records) ? releaseDelayMs : 0);
 }
 
 /** The CA that the rotation in progress ends, or else the next rotation. */

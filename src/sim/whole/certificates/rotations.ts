@@ -161,7 +161,7 @@ export class Rotations {
     let token: string | null = null;
     if (overlapMs === longOverlapMs) {
       if (!isForced) await administrator.awaitStatus("begin the overlap", (status) => status.waiting_for.length === 0);
-      await administrator.rotate(ca.cert, undefined, isForced);
+      if (isForced) await administrator.rotate(ca.cert, undefined, isForced); // otherwise a repeated command sends nothing
       await cluster.sleep(between(random, 0, 500));
       await this.writeWithNewCertificate(ca);
       ({ token } = await administrator.createJoinToken());
