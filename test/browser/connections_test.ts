@@ -34,6 +34,7 @@ test.skipIf(browserIsMissing !== null)(
         "is a voter",
       );
     await a.ok("proa put app/port 80 && proa space create shop");
+    await a.ok("proa context export | proa context import - --name admin"); // the certificate of the host ends with its removal
     await withPage("about:blank", (page) =>
       withUi(page, a, { query: "?view=keys&key=app/port" }, async () => {
         await button(page, "Edit").click();
