@@ -90,7 +90,7 @@ async function measureSuite(suite: Suite): Promise<readonly Measured[]> {
   const isRenewed = suite.rows.every(({ mode }) => mode === "new");
   try {
     for (const [column, start] of columnsOf(suite)) stores.set(column, isRenewed ? renewed(start) : await start());
-    await sleep(suite.idleSeconds * 1000);
+    await sleep((suite.idleSeconds ?? 0) * 1000);
     const measured: Measured[] = [];
     for (const row of suite.rows) measured.push(await measure(row, stores));
     return measured;

@@ -5,7 +5,6 @@
  *     bun bench/tail.ts [--proa PROGRAM] [--rounds 3] [--seconds 4] [new] [secure]
  */
 import { resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { buildBinary } from "../scripts/build.ts";
 import { Cluster } from "./compare/cluster.ts";
@@ -22,8 +21,6 @@ type Waits = ReadonlyMap<Cause, number>;
 
 /** The resolution of the attribution. */
 const stepMicros = 20;
-/** The warm-up of the secure nodes ends in this time. */
-const idleMs = 30_000;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -60,7 +57,6 @@ async function measure(isSecure: boolean): Promise<readonly Waits[]> {
   const cluster = await Cluster.start({ kind: "proa", program, client: "etcd", env, ...network });
   try {
     if (isSecure) {
-      await sleep(idleMs);
       await cluster.run(["put", 128], 5); // as the earlier rows of compare.ts do
       await cluster.run(["rate", 1000], 2);
     }

@@ -76,8 +76,8 @@ export interface Row {
 /** Rows that run in order on the same clusters. */
 export interface Suite {
   readonly rows: readonly Row[];
-  /** How long the new clusters stay idle. The warm-up of proa's nodes would otherwise slow down the other columns. */
-  readonly idleSeconds: number;
+  /** How long the new clusters stay idle. */
+  readonly idleSeconds?: number;
   /** The one-way delay between the nodes, which then also use TLS and users. */
   readonly delayMs?: number;
   /** Also runs the library on the nodes of `--before`. */
@@ -233,14 +233,14 @@ export function suites({ scale, delay }: { readonly scale: number; readonly dela
     figures: { ms: "`kill -9` of the leader to the next put" },
   };
   return [
-    { rows: secure, idleSeconds: 30, delayMs: delay },
-    { rows: far, idleSeconds: 0, delayMs: farDelayMs },
-    { rows: [{ name: "cold", ...steady, figures: latency("1,000 puts/s on new nodes"), mode: "new" }], idleSeconds: 0 },
+    { rows: secure, delayMs: delay },
+    { rows: far, delayMs: farDelayMs },
+    { rows: [{ name: "cold", ...steady, figures: latency("1,000 puts/s on new nodes"), mode: "new" }] },
     { rows: main, idleSeconds: 60 },
     { rows: rest, idleSeconds: 60 },
-    { rows: large, idleSeconds: 30 },
-    { rows: handovers, idleSeconds: 30, hasLocks: true },
-    { rows: crowds, idleSeconds: 0, hasLocks: true },
-    { rows: [failover], idleSeconds: 0 },
+    { rows: large },
+    { rows: handovers, hasLocks: true },
+    { rows: crowds, hasLocks: true },
+    { rows: [failover] },
   ];
 }

@@ -1,6 +1,6 @@
 /**
- * Connects the parts of a node of the store, and fixes the order in which they stop. The executable, the warm-up and the
- * simulator all assemble their nodes here, and differ only in the disk, sockets and clock that they pass in.
+ * Connects the parts of a node of the store, and fixes the order in which they stop. The executable and the
+ * simulator both assemble their nodes here, and differ only in the disk, sockets and clock that they pass in.
  */
 import type { ProaError } from "../lib/errors.ts";
 import type { EtcdServer, EtcdServerOptions } from "../protocols/etcd/mod.ts";

@@ -1,4 +1,4 @@
-/** A directory in memory, for the simulator, the warm-up and tests. Simulates delays, errors, power failures and corruption. */
+/** A directory in memory, for the simulator and tests. Simulates delays, errors, power failures and corruption. */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { TaskQueue } from "../lib/task_queue.ts";

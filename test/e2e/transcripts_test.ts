@@ -14,8 +14,8 @@ const binary = proaBinary();
 
 /** The executable contains these modules but cannot load them: Bun has its own bcrypt. */
 const unreachable = ["node_modules/bcryptjs/index.js"];
-/** The AWS SDK loads its credential providers itself. test/long/server/warm_up_test.ts waits for the warm-up. */
-const exemptModule = /^node_modules\/@(aws-sdk|smithy)\/|^src\/server\/warm_up\//;
+/** The AWS SDK loads its credential providers itself. */
+const exemptModule = /^node_modules\/@(aws-sdk|smithy)\//;
 const formatOptions: Readonly<Record<string, string>> = { "kv import": "from", "kv export": "format" };
 
 test("the transcripts hold, and run every command, format and lazily loaded module of the executable", () =>

@@ -41,7 +41,7 @@ const isInTestRunner = process.env["NODE_ENV"] === "test";
 export const fixedEnvironment = {
   ...(isInTestRunner && { ...seldomCompiled, ...goSettings }),
   ...(isInTestRunner && process.env["ALL_SETUPS"] !== "1" && singleThreaded),
-  TEST_PROA_WARM_UP: "off",
+  TEST_PROA_WARM_UP: "off", // for the nodes of 0.7.0 in mixed clusters
   TEST_PROA_REAL_NODE: "ignore",
   HOME: join(tmpdir(), `proa-test-home-${crypto.randomUUID()}`), // no contexts, no demo and no credentials
   XDG_CACHE_HOME: join(homedir(), ".cache"),

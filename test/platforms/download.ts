@@ -33,7 +33,6 @@ export class Download {
       HOME: directory,
       PROA_TIMEOUT: `${waitMs}ms`,
       PROA_DEMO_PORT: String(randomDemoPort()),
-      TEST_PROA_WARM_UP: undefined,
       ...runner.env,
     };
   }

@@ -16,7 +16,7 @@ function testOn(platform: Platform, title: string, body: (download: Download) =>
 for (const platform of platforms)
   describe(platform.download, () => {
     testOn(platform, "the demo keeps its keys through a crash, a restart and a restore", demo);
-    testOn(platform, "a node from --init serves over TLS, warms up and runs programs", async (download) => {
+    testOn(platform, "a node from --init serves over TLS and runs programs", async (download) => {
       const [peer, client] = await freePorts(2);
       const node = await download.startNode(`--init --data n1 --advertise 127.0.0.1:${peer},127.0.0.1:${client}`);
       await download.proa("put app/greeting hello");
@@ -24,7 +24,6 @@ for (const platform of platforms)
       const name = platform.download.replace("windows", "win32").replace("-musl", "");
       expect(JSON.parse(await download.proa("version --json"))).toMatchObject({ platform: name });
       if (platform.download.startsWith("linux")) await runPrograms(download);
-      await node.logged(/warm-up (finished|ended early.*the node is busy)/);
       await download.proa("node stop --data n1");
       await node.ended;
     });

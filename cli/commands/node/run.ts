@@ -29,7 +29,6 @@ import { keepOwnerOf } from "./file_owner.ts";
 import { NodeLog } from "./node_log.ts";
 import type { EtcdMemberOptions, StartOptions } from "../../../src/server/settings.ts";
 import { limitsOf, settingsAs } from "../../../src/server/setting_options.ts";
-import type { WarmUpOptions } from "../../../src/server/warm_up/warm_up.ts";
 import { startStoreNode } from "../../../src/server/store_node.ts";
 import { membersDirectory } from "../../../src/host/state_paths.ts";
 import { isManaged } from "../../../src/server/managed/pki_directory.ts";
@@ -150,10 +149,6 @@ export async function runNode(
     manager.follow(node);
     process.on("SIGHUP", reload);
     if (etcd !== undefined) stopWhenRemoved(node);
-    const servesEtcd = etcd !== undefined || options.etcdPort !== undefined;
-    // The tests run dozens of nodes on few cores.
-    if (values.memory !== "small" && env["TEST_PROA_WARM_UP"] !== "off")
-      started.running.defer(scheduleWarmUp(node, { servesEtcd, logger }));
     if (configuration.hasDefaultData && !isManaged(options)) warnIfOtherContext(started.self.service, env, logger);
     if (etcd === undefined)
       started.running.defer(
@@ -239,24 +234,6 @@ function logRemembered(
   if (resetSettings === true) return logger.log(atLeast("info"), message, { settings: dropped });
   const hint = "to keep them, restart the node with --existing and these flags";
   logger.log(atLeast("warn"), message, { settings: dropped, hint });
-}
-
-/** The start and the catching up come first, and a node that runs only briefly needs no warm-up. Milliseconds. */
-const warmUpDelayMs = 10_000;
-
-/** Returns a function that ends the warm-up. */
-function scheduleWarmUp(node: Node, options: Pick<WarmUpOptions, "servesEtcd" | "logger">): () => void {
-  const stop = new AbortController();
-  const timer = setTimeout(() => {
-    const hasUsers = (): boolean => node.rules(0).enabled;
-    import("../../../src/server/warm_up/warm_up.ts")
-      .then(({ warmUp }) => warmUp({ ...options, hasUsers, signal: stop.signal }))
-      .catch(() => undefined); // an upgrade of the npm package may have removed the module
-  }, warmUpDelayMs);
-  return () => {
-    clearTimeout(timer);
-    stop.abort();
-  };
 }
 
 /** As etcd does. While a removed member accepts connections, clients keep sending it writes that fail. */

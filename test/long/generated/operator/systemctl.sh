@@ -31,7 +31,7 @@ sandbox() {
   for name in $(setting CapabilityBoundingSet); do capabilities+=,+${name#CAP_}; done
   cd /
   umask "$(setting UMask)"
-  exec env -i PATH="$PATH" TEST_PROA_WARM_UP=off AWS_EC2_METADATA_DISABLED=true $(env | grep ^BUN_JSC_) $(setting Environment) \
+  exec env -i PATH="$PATH" AWS_EC2_METADATA_DISABLED=true $(env | grep ^BUN_JSC_) $(setting Environment) \
     setpriv --reuid "$(setting User)" --regid "$(setting User)" --clear-groups --no-new-privs --inh-caps=-all \
     --bounding-set="${capabilities,,}" $(setting ExecStart)
 }

@@ -136,6 +136,6 @@ create_world
 set +e -o pipefail
 shopt -s nullglob
 exec 3>&1
-export PATH=/srv/bin:$PATH TMPDIR=/srv/tmp TEST_PROA_WARM_UP=off AWS_EC2_METADATA_DISABLED=true
+export PATH=/srv/bin:$PATH TMPDIR=/srv/tmp AWS_EC2_METADATA_DISABLED=true
 # The namespace would end the nodes too, but without adding their CPU time to that of the script.
 trap 'for each in ${pid[*]-}; do while kill -9 $each 2>/dev/null; do sleep 0.05; done; done' EXIT

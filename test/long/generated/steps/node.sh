@@ -6,7 +6,7 @@ if [ $$ != 1 ]; then
   scratch=$(mktemp -d)
   mapfile -t engine < <(env | grep ^BUN_JSC_)
   env -i PATH="$PATH" HOME="$scratch" TMPDIR="$scratch" PROA="$(realpath "${PROA:-dist/proa}")" \
-    TEST_PROA_WARM_UP=off TEST_PROA_CRASH_ON_INTERNAL_ERROR=1 AWS_EC2_METADATA_DISABLED=true "${engine[@]}" \
+    TEST_PROA_CRASH_ON_INTERNAL_ERROR=1 AWS_EC2_METADATA_DISABLED=true "${engine[@]}" \
     unshare --net --mount-proc --pid --fork --kill-child bash "$0" </dev/null
   status=$?
   rmdir "$scratch"
