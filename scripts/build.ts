@@ -1,6 +1,7 @@
 /**
  * Compiles the executable `dist/proa` for this machine, or with the argument `module` the bundle `dist/proa.mjs` for
  * Deno. Does nothing if the inputs are unchanged. Concurrent calls are safe: one builds and the others wait.
+ * `PROA_BUILD=jit` selects a build for the JIT, which takes seconds.
  */
 import { Database } from "bun:sqlite";
 import { execFileSync, spawnSync } from "node:child_process";
@@ -10,6 +11,7 @@ import {
   chmodSync,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -18,6 +20,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { isBuiltin } from "node:module";
+import { tmpdir } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isMachO, signAdHoc, signatureFault } from "./code_signature.ts";
@@ -26,17 +29,32 @@ import { executableNotices, moduleNotices, ownLicense } from "./licenses/product
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
 const metafile = join(dist, "proa.meta.json");
-/** How long to wait for another process that is building: a build takes about two seconds. */
-const lockTimeoutMs = 120_000;
+/** How long to wait for another process that is building: a build takes about a minute of CPU time. */
+const lockTimeoutMs = 30 * 60_000;
 
 /** The version in package.json, without a revision. */
 export const packageVersion = readPackageVersion();
 
+/** How an executable runs its code: compiled ahead of time, or on the JIT. */
+export type Mode = "aot" | "jit";
+
+/** The mode of `dist/proa`. A release ignores it. */
+export function buildMode(): Mode {
+  const mode = process.env["PROA_BUILD"] || "aot";
+  if (mode === "aot" || mode === "jit") return mode;
+  throw new Error(`Cannot build: PROA_BUILD is aot or jit, not ${mode}`);
+}
+
 /** Builds the executable if it is out of date, and returns its path. */
 export function buildBinary(): string {
   const outfile = join(dist, process.platform === "win32" ? "proa.exe" : "proa");
-  const make = (): void => void compile({ target: null, outfile, flags: [`--metafile=${metafile}`] });
-  return buildOnce({ outfile, stampFile: join(dist, "proa.inputs"), make });
+  const mode = buildMode();
+  const make = (): void => {
+    if (mode === "aot")
+      console.error(`compiling ${relative(root, outfile)} to machine code, which takes up to a minute`);
+    compile({ mode, target: null, outfile, flags: [`--metafile=${metafile}`] });
+  };
+  return buildOnce({ outfile, stampFile: join(dist, "proa.inputs"), variant: mode, make });
 }
 
 /** The target of each `import()` in the executable, and the name of the chunk that it was compiled to. */
@@ -69,20 +87,22 @@ function readMetafile(): Bun.BuildMetafile {
 /** Builds the bundle for Deno if it is out of date, and returns its path. */
 export function buildModule(): string {
   const outfile = join(dist, "proa.mjs");
-  return buildOnce({ outfile, stampFile: `${outfile}.inputs`, make: () => bundle(outfile) });
+  return buildOnce({ outfile, stampFile: `${outfile}.inputs`, variant: "module", make: () => bundle(outfile) });
 }
 
 interface Product {
   readonly outfile: string;
   /** Names the inputs that `outfile` was built from. */
   readonly stampFile: string;
+  /** Distinguishes the builds of one `outfile` from the same inputs. */
+  readonly variant: string;
   readonly make: () => void;
 }
 
-function buildOnce({ outfile, stampFile, make }: Product): string {
+function buildOnce({ outfile, stampFile, variant, make }: Product): string {
   if (!existsSync(join(root, "src/ui/bundle.ts")))
     execFileSync(process.execPath, ["scripts/build_page.ts"], { cwd: root });
-  const wanted = fingerprint();
+  const wanted = `${variant} ${fingerprint()}`;
   const isFresh = (): boolean =>
     existsSync(outfile) && existsSync(stampFile) && readFileSync(stampFile, "utf8") === wanted;
   if (isFresh()) return outfile;
@@ -107,7 +127,8 @@ export class SigningError extends Error {
 }
 
 interface Compilation {
-  /** A Bun target such as `bun-linux-arm64`, or null for this machine. */
+  readonly mode: Mode;
+  /** A Bun target such as `bun-linux-arm64`, or null for this machine. Only the mode `jit` can cross-compile. */
   readonly target: string | null;
   readonly outfile: string;
   /** Further flags for the compiler. */
@@ -118,11 +139,17 @@ interface Compilation {
  * Replaces `outfile` atomically with a new executable. Returns why its code signature was replaced, or null if it was
  * not. Throws if the compiler fails, or a {@link SigningError}.
  */
-export function compile({ target, outfile, flags = [] }: Compilation): string | null {
-  // The executable embeds its source map, so the separate file is discarded.
-  return replaceFile(outfile, (built) => {
-    runCompiler(outfile, [...compilerArguments(target, built), ...licenseAssets(dirname(built)), ...flags]);
-  });
+export function compile({ mode, target, outfile, flags = [] }: Compilation): string | null {
+  // An asset inside the project would keep its path in the executable. One outside keeps only its name.
+  const assets = mkdtempSync(join(tmpdir(), "proa-licenses-"));
+  try {
+    // An executable for the JIT embeds its source map, so the separate file is discarded.
+    return replaceFile(outfile, (built) => {
+      runCompiler(outfile, [...compilerArguments(mode, target, built), ...licenseAssets(assets), ...flags]);
+    });
+  } finally {
+    rmSync(assets, { recursive: true });
+  }
 }
 
 /** Writes the licences to `directory`, and returns the flags that embed them. Only `proa version --licenses` reads them. */
@@ -195,22 +222,34 @@ function repairSignature(built: string, outfile: string): string | null {
   }
 }
 
-function compilerArguments(target: string | null, outfile: string): string[] {
-  return [
-    "build",
-    "cli/bun.ts",
-    "--compile",
+const modeFlags: Readonly<Record<Mode, readonly string[]>> = {
+  aot: [
+    "--aot",
+    "--trim",
+    "--root=.", // modules keep their paths in the project, and assets lie at its root
+  ],
+  // Only an official release of Bun can be trimmed, and this mode must also work with a relinked one.
+  jit: [
     "--minify",
     "--bytecode",
     "--format=esm", // bytecode with a top-level await needs it
     "--splitting", // else every command loads, at its start, the built-in modules of all the others
     "--sourcemap=linked",
+    "--compile-jit-policy=10", // short commands exit before JIT compilation pays off; cli/bun.ts resets it
+  ],
+};
+
+function compilerArguments(mode: Mode, target: string | null, outfile: string): string[] {
+  return [
+    "build",
+    "cli/bun.ts",
+    "--compile",
+    ...modeFlags[mode],
     "--no-compile-autoload-dotenv", // else the executable reads settings from the working directory
     "--no-compile-autoload-bunfig",
-    "--compile-exec-argv=--disallow-code-generation-from-strings=strict", // blocks preloads and the inspector
-    "--compile-jit-policy=10", // short commands exit before JIT compilation pays off; cli/bun.ts resets it
+    "--disallow-code-generation-from-strings=strict", // also blocks preloads and the inspector
     versionDefinition(),
-    ...(target === null ? [] : [`--target=${target}`]),
+    ...(target === null ? [] : [`--target=${target}`, "--trim"]),
     `--outfile=${outfile}`,
   ];
 }

@@ -72,7 +72,11 @@ function buildPlatform(directory: string, platform: Platform): string | null {
   const name = `proa-${packageVersion}-${platform}.${isWindows ? "zip" : "gz"}`;
   try {
     // Bun uses its own executable for this platform, and downloads the others from the package registry.
-    const fault = compile({ target: platform === hostPlatform() ? null : `bun-${platform}`, outfile });
+    const fault = compile(
+      platform === hostPlatform()
+        ? { mode: "aot", target: null, outfile }
+        : { mode: "jit", target: `bun-${platform}`, outfile },
+    );
     if (fault !== null)
       console.error(`${name}: replaced the code signature with an ad-hoc signature, because ${fault}`);
   } catch (error) {

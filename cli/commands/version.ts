@@ -39,9 +39,10 @@ export function printVersion(request: { readonly licenses?: boolean }, { runtime
 /** scripts/build.ts appends this function to dist/proa.mjs. It returns LICENSE and THIRD_PARTY_NOTICES. */
 declare const bundledLicenses: (() => readonly string[]) | undefined;
 
-/** The paths of those two files, relative to this code: in the executable, and in the npm package. */
+/** The paths of those two files, relative to this code: in the executables with and without a JIT, and in the npm package. */
 const licensePaths = [
   ["LICENSE", "THIRD_PARTY_NOTICES"],
+  ["../../LICENSE", "../../THIRD_PARTY_NOTICES"],
   ["../../../LICENSE", "../THIRD_PARTY_NOTICES"],
 ];
 

@@ -50,7 +50,7 @@ You may modify these libraries and relink proa with them:
 2. In the source of proa, at the revision that "proa version" prints, run:
 
      npm ci
-     /path/to/your/bun scripts/build.ts
+     PROA_BUILD=jit /path/to/your/bun scripts/build.ts
 
 The result is dist/proa, which contains the Bun that ran the script.
 

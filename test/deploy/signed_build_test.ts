@@ -24,7 +24,7 @@ function build(home: string, platform: string, compiled: Buffer): Promise<Finish
   return run(process.execPath, ["--preload", "./system.js", "scripts/build.ts"], { cwd: home });
 }
 
-const built = { status: 0, stdout: "", stderr: "built dist/proa\n" };
+const built = { status: 0, stdout: "", stderr: expect.stringMatching(/built dist\/proa\n$/) };
 const testPosix = test.skipIf(process.platform === "win32");
 
 for (const platform of ["darwin", "linux"])
@@ -49,7 +49,7 @@ testPosix("a build that cannot be signed fails, and keeps the previous executabl
   inTempDirectory(async (home) => {
     await build(home, "darwin", signedFile());
     const failed = await build(home, "darwin", signedFile().fill(0, signatureCommand, signatureCommand + 4));
-    expect(failed.stderr).toMatch(/^Cannot sign .*proa: it has no place for a signature\n$/);
+    expect(failed.stderr).toMatch(/^Cannot sign .*proa: it has no place for a signature\n$/m);
     expect(failed.status).toBe(1);
     expect(fs.readFileSync(join(home, "dist/proa")).equals(signedFile())).toBe(true);
     expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa"]);

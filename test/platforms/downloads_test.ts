@@ -43,7 +43,7 @@ for (const platform of ["darwin-x64", "darwin-arm64"])
   test(`${platform}: the download and a build have valid signatures`, () =>
     inTempDirectory((directory) => {
       const outfile = join(directory, "built");
-      compile({ target: `bun-${platform}`, outfile });
+      compile({ mode: "jit", target: `bun-${platform}`, outfile });
       for (const path of [unpack(platform, directory), outfile]) expect(signatureFault(readFileSync(path))).toBeNull();
     }));
 
