@@ -52,7 +52,7 @@ export const ttlMsDefault = 15_000;
 /** A release gets the client's timeout, up to a third of the TTL, but at least this. Then the lease expires instead. */
 const releaseMsMin = 2000;
 /** How long a failed call waits for the release of its session, so that an outage does not delay an abort. Milliseconds. */
-const abandonMsMax = 500;
+export const abandonMsMax = 500;
 /** How long the report of a deleted key may wait to learn whether the lease has ended too. Milliseconds. */
 const lookupMsMax = 100;
 

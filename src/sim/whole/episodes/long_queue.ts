@@ -2,6 +2,7 @@
  * Dozens of contenders of every kind wait for one lock or semaphore (U6). The first holders keep it until the queue has
  * formed. Some waiters leave before that, and others while the lock passes down the queue.
  */
+import { abandonMsMax } from "../../../client/leases/session.ts";
 import { asProaError, nullIfFailed, ProaError } from "../../../lib/errors.ts";
 import { simulation } from "../../../lib/simulation.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
@@ -130,6 +131,8 @@ class Member implements Contender {
   private readonly controller = new AbortController();
   private hasReturned = false;
   private isFrozen = false;
+  /** When its call times out or was aborted. */
+  private givesUpAt = Infinity;
   /** Whether the first holders wait for its departure. */
   private isLeavingEarly: boolean;
 
@@ -150,6 +153,7 @@ class Member implements Contender {
       // A freeze stops all calls of a session.
       this.session = fate === "expiry" ? stage.newSession({}) : sessions.library;
       const timeoutMs = fate === "timeout" ? Math.round(between(stage.random, 200, 1000)) : undefined;
+      this.givesUpAt = stage.cluster.timeline.now + (timeoutMs ?? Infinity);
       this.recipe = libraryRecipe(this.session, { ...request, number, holders: this.holders, timeoutMs });
     } else {
       this.session = sessions.etcd;
@@ -175,6 +179,7 @@ class Member implements Contender {
   }
 
   abort(): void {
+    this.givesUpAt = Math.min(this.givesUpAt, this.queue.stage.cluster.timeline.now);
     this.controller.abort(new ProaError("STOPPING", "the wait was aborted"));
   }
 
@@ -241,7 +246,10 @@ class Member implements Contender {
     check(isInTime || !queue.isCalm, "U6", () => `${this.name} still waits after the loss of ${key}`);
   }
 
-  /** A failed call leaves no key, unless the node had granted the lock before the cancellation arrived. */
+  /**
+   * A failed call leaves no key, unless the node had granted the lock before the cancellation arrived. The library removes
+   * the key before it returns. Only if it has waited for the removal as long as it may, the key can outlast the call.
+   */
   private async checkFailure({ message }: ProaError): Promise<void> {
     const { queue, name } = this;
     const { order } = queue;
@@ -251,8 +259,11 @@ class Member implements Contender {
     if (this.kind === "Mutex" || !queue.isCalm) return;
     const mayBeGranted = (): boolean => !this.isLibrary && order.wasWithin(1, this);
     const hasLeft = (): boolean => this.entry === undefined && order.wasWithin(Infinity, this);
-    if (!this.isLibrary)
-      await queue.stage.cluster.until(() => hasLeft() || mayBeGranted(), handoverMs(queue.stage.cluster));
-    check(this.entry === undefined || mayBeGranted(), "U6", () => `${name} stays in the queue after: ${message}`);
+    const { cluster } = queue.stage;
+    const isCleanupCutShort = Math.round(cluster.timeline.now - this.givesUpAt) >= abandonMsMax;
+    if (!this.isLibrary) await cluster.until(() => hasLeft() || mayBeGranted(), handoverMs(cluster));
+    else if (isCleanupCutShort) await cluster.until(() => this.entry === undefined, handoverMs(cluster));
+    const isGone = this.entry === undefined || mayBeGranted();
+    check(isGone || !queue.isCalm, "U6", () => `${name} stays in the queue after: ${message}`);
   }
 }
