@@ -2,12 +2,8 @@
 import { main } from "./main.ts";
 import { keepTerminalModes } from "./process/background_job.ts";
 import { guardedJobVariable } from "../src/lib/windows.ts";
-import { bunRuntime, resetJitPolicy } from "../src/runtime/bun.ts";
+import { bunRuntime } from "../src/runtime/bun.ts";
 import { serveIo, threadEntry } from "../src/runtime/io_worker.ts";
-
-/** The executable starts with raised JIT thresholds (scripts/build.ts). Longer commands get the default ones. */
-const shortCommandMs = 200;
-setTimeout(resetJitPolicy, shortCommandMs).unref();
 
 // The tests find out from this file which commands and lazily loaded modules the executable has never run.
 const coverageFile = process.env["TEST_PROA_COVERAGE_FILE"];

@@ -235,7 +235,6 @@ const modeFlags: Readonly<Record<Mode, readonly string[]>> = {
     "--format=esm", // bytecode with a top-level await needs it
     "--splitting", // else every command loads, at its start, the built-in modules of all the others
     "--sourcemap=linked",
-    "--compile-jit-policy=10", // short commands exit before JIT compilation pays off; cli/bun.ts resets it
   ],
 };
 

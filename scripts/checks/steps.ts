@@ -14,8 +14,6 @@ const slotsOfCore = 3;
 export const allSlots = slotsOfCore * cores;
 
 const allSetups = { ALL_SETUPS: "1" };
-/** Their nodes compile code as early as in production, which matters for the memory but costs CPU time. */
-const memoryTests = /^test\/extended\/.*(memory|space_descriptors)_test\.ts$/;
 const slowTests = /^test\/(long|e2e)\/.*_test\.ts$/;
 const quickTests = /^test\/(?!(long|e2e|browser|tidy|extended|platforms)\/).*_test\.ts$/;
 /** The tests whose length `FUZZ_SECONDS` or `FUZZ_FRAMES` sets. */
@@ -130,7 +128,6 @@ function buildersFor(sources: Sources) {
     },
     command: (files) => [
       ...(files.some((file) => /\/package/.test(file)) ? ["flock", "dist/npm.lock"] : []), // each rebuilds dist/npm
-      ...(files.some((file) => memoryTests.test(file)) ? ["env", "TEST_NODE_JIT=early"] : []),
       ...["node", "scripts/run.mjs", "test", "--parallel=1", ...files.map((file) => `./${file}`)],
     ],
     files: (file) => sources.reachedFrom(file),

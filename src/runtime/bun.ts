@@ -10,14 +10,13 @@ import type { Runtime } from "./runtime.ts";
 import { provideAclFunctions } from "../lib/acl.ts";
 import { provideWindowsFunctions } from "../lib/windows.ts";
 
-/** Functions that a later version of Bun may lack. `shrink` is deprecated, but nothing has replaced it. */
-const unstable: { shrink?(): void; readonly unsafe?: { setJITPolicy?(scale: number): void } } = Bun;
+/** A later version of Bun may lack `shrink`, which is deprecated. Nothing has replaced it. */
+const unstable: { shrink?(): void } = Bun;
 
 if (process.platform === "win32") provideWindowsFunctions(bunWindowsFunctions);
 provideAclFunctions(openBunAcls);
 
 const self = Bun.isStandaloneExecutable ? [] : [Bun.main];
-let nodeEnvironment: Runtime["nodeEnvironment"] | undefined;
 let launcher: Promise<Launcher> | undefined;
 
 export const bunRuntime: Runtime = {
@@ -27,14 +26,11 @@ export const bunRuntime: Runtime = {
   collectGarbage: () => Bun.gc(true),
   ...(unstable.shrink && { discardCode: () => unstable.shrink?.() }),
   prepareToServe: (memory = "normal", mayReexecute = true) => {
-    resetJitPolicy();
     if (mayReexecute)
       applyEngineSettings([...(self.length === 0 ? [] : process.execArgv), ...self, ...process.argv.slice(2)], memory);
   },
   shortenDnsCache,
-  get nodeEnvironment() {
-    return (nodeEnvironment ??= usableSettings(nodeEngineSettings));
-  },
+  nodeEnvironment: usableSettings(nodeEngineSettings, Bun.version),
   openSqlite: openBunSqlite,
   serve: serveBun,
   listen: listenBun,
@@ -42,11 +38,6 @@ export const bunRuntime: Runtime = {
   openSocketFunctions: async () => (await import("./bun_sockets.ts")).openSocketFunctions(),
   launcher: () => (launcher ??= openLauncher()),
 };
-
-/** Restores the default JIT thresholds, which the executable raises for short commands (scripts/build.ts). */
-export function resetJitPolicy(): void {
-  unstable.unsafe?.setJITPolicy?.(1);
-}
 
 async function openLauncher(): Promise<Launcher> {
   const { portableLauncher } = await import("./launcher.ts");

@@ -3,20 +3,13 @@
  * interface, and Bun exits if it does not know one of the `BUN_JSC_` variables.
  */
 import { realpathSync } from "node:fs";
-import { dirname } from "node:path";
 import type * as Ffi from "bun:ffi";
 import type { MemoryMode } from "./runtime.ts";
 
 type Settings = Readonly<Record<string, string>>;
 
-/** The version that accepts all settings, and that the executable contains. Any other version is asked first. */
+/** The version that accepts all settings, and that the executable contains. */
 export const testedBunVersion: string = "1.5.0";
-
-/** Bun 1.5 has no option for the maximum number of compiler threads. */
-const isBun14 = "bun" in process.versions && process.versions.bun.startsWith("1.4.");
-
-/** A trial takes about 10 ms. */
-const trialTimeoutMs = 5000;
 
 /** Each group but the last three saves more than 10% of CPU time, latency or memory on a workload of bench/compare.ts. */
 const normal: Settings = {
@@ -31,26 +24,10 @@ const normal: Settings = {
   // 120 MB would lower the p99 by another fifth, but every busy node would need 30 to 50 MB more.
   BUN_JSC_largeHeapSize: `${30 * 2 ** 20}`,
   // Collect only new objects until the heap has grown by about half. With 0.15 or more, the survivors of one collection
-  // under write load make the next one full, and a full collection marks all compiled code.
+  // under write load make the next one full.
   BUN_JSC_minEdenToOldGenerationRatio: "0.11",
   // Allocation triggers enough collections, so the timer runs every 30 s instead of every second.
   BUN_GC_TIMER_INTERVAL: "30000",
-  // Reserve the last compiler tier for the hottest code, which includes loops over batches. This halves compile time.
-  BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
-  BUN_JSC_ftlTierUpCounterIncrementForLoop: "15",
-  // Compile early, because most clusters get few requests. Still lower thresholds double the CPU time of a start.
-  // Without the optimizing compiler, the p99 of a new node would fall by 40%, but its median would more than double.
-  BUN_JSC_thresholdForJITAfterWarmUp: "50",
-  BUN_JSC_thresholdForOptimizeAfterWarmUp: "300",
-  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "300",
-  BUN_JSC_thresholdForOptimizeSoon: "300",
-  // Compile on as few threads as Bun allows. A new node compiles over a thousand functions, which take the cores from its requests.
-  // The thread keeps its normal priority, because the node may wait for it, and a busy host would stall a lower one.
-  BUN_JSC_minNumberOfWorklistThreads: "1",
-  ...(isBun14 && { BUN_JSC_maxNumberOfWorklistThreads: "1" }),
-  // Keep compiled code. By default, it is discarded when it has not run for a minute or two.
-  BUN_JSC_codeBlockAgingLeaseMultiplier: "1000000",
-  BUN_JSC_optimizedCodeAgingQuietAllocationMB: "0",
   // A member may return under its name at another address. By default, Bun would use the old one for 30 s.
   BUN_CONFIG_DNS_TIME_TO_LIVE_SECONDS: "1",
   // Each forwarded HTTP watch is an open request. By default, 256 of them would hold up every other request to a peer.
@@ -59,7 +36,7 @@ const normal: Settings = {
   UV_THREADPOOL_SIZE: "16",
 };
 
-/** `--memory small` returns freed memory at once, collects sooner, and compiles and keeps less code. */
+/** `--memory small` returns freed memory at once, and collects sooner. */
 const small: Settings = {
   ...normal,
   MIMALLOC_PURGE_DELAY: "0",
@@ -75,13 +52,8 @@ const small: Settings = {
   // The health monitor collects near the limit instead.
   BUN_JSC_criticalGCMemoryThreshold: "1",
   BUN_GC_TIMER_INTERVAL: "1000",
+  // For the sources and a cross-compiled build: the last tier of the JIT compiler needs the most memory.
   BUN_JSC_useFTLJIT: "0",
-  BUN_JSC_thresholdForJITAfterWarmUp: "500",
-  BUN_JSC_thresholdForOptimizeAfterWarmUp: "1000",
-  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "1000",
-  BUN_JSC_thresholdForOptimizeSoon: "1000",
-  BUN_JSC_codeBlockAgingLeaseMultiplier: "3",
-  BUN_JSC_optimizedCodeAgingQuietAllocationMB: "1",
 };
 
 /** The settings on {@link testedBunVersion}. A node that starts with these variables does not re-execute itself. */
@@ -89,37 +61,10 @@ export const nodeEngineSettings = normal;
 
 const settingsFor: Readonly<Record<MemoryMode, Settings>> = { normal, small };
 
-/** The part of `settings` that this version of Bun can start with. */
-export function usableSettings(settings: Settings): Settings {
-  return Bun.version === testedBunVersion ? settings : acceptedSettings(settings);
-}
-
-/** Finds the rejected settings by bisection, and returns the others. */
-export function acceptedSettings(settings: Settings): Settings {
-  const entries = Object.entries(settings);
-  if (entries.length === 0 || startsWith(settings)) return settings;
-  if (entries.length === 1) return {};
-  const middle = Math.floor(entries.length / 2);
-  return {
-    ...acceptedSettings(Object.fromEntries(entries.slice(0, middle))),
-    ...acceptedSettings(Object.fromEntries(entries.slice(middle))),
-  };
-}
-
-/** Runs an empty program, without the options and preloads of the user's environment and working directory. */
-function startsWith(settings: Settings): boolean {
-  const inherited = Object.entries(process.env).filter(([name]) => !/^(BUN|NODE)_/.test(name));
-  try {
-    return Bun.spawnSync([process.execPath, "--eval", "0"], {
-      cwd: dirname(process.execPath),
-      env: { ...Object.fromEntries(inherited), ...settings, BUN_BE_BUN: "1" },
-      stdio: ["ignore", "ignore", "ignore"],
-      timeout: trialTimeoutMs,
-      windowsHide: true,
-    }).success;
-  } catch {
-    return false; // this process may not start another
-  }
+/** The part of `settings` that this version of Bun is known to start with. Bun ignores the other variables if it lacks them. */
+export function usableSettings(settings: Settings, version: string): Settings {
+  if (version === testedBunVersion) return settings;
+  return Object.fromEntries(Object.entries(settings).filter(([name]) => !name.startsWith("BUN_JSC_")));
 }
 
 /**
@@ -132,7 +77,7 @@ export function applyEngineSettings(args: readonly string[], memory: MemoryMode)
   const wanted = Object.entries(settingsFor[memory]).filter(
     ([name, value]) => env[name] !== value && (env[name] === undefined || env[name] === normal[name]),
   );
-  const missing = usableSettings(Object.fromEntries(wanted));
+  const missing = usableSettings(Object.fromEntries(wanted), Bun.version);
   if (Object.keys(missing).length === 0) return;
   try {
     process.execve(invokedPath(), [process.argv0, ...args], { ...process.env, ...missing });

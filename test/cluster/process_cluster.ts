@@ -1,5 +1,5 @@
 /** A cluster of processes of the compiled executable, for tests of sockets, files and signals, and for benchmarks. */
-import { type ChildProcess, fixedEnvironment, spawn } from "../helpers/child_process.ts";
+import { type ChildProcess, spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,15 +15,6 @@ import { withImpairment } from "../../src/faults/link_faults.ts";
 import type { Link } from "../../src/sim/world/links.ts";
 import { Cluster } from "./cluster.ts";
 import { drop } from "../e2e/packet_filter.ts";
-
-/**
- * A node compiles its code early, which doubles the CPU time of a short life. The thresholds of the test runner
- * therefore win, except in the memory tests of the release check. Benchmarks have no runner.
- */
-export const engineSettings = {
-  ...nodeEngineSettings,
-  ...(process.env["TEST_NODE_JIT"] !== "early" && fixedEnvironment),
-};
 
 export interface NodePorts {
   readonly replicate: number;
@@ -164,7 +155,7 @@ export class ProcessCluster extends Cluster {
     args.push(...(this.place.flagsOf?.(id, this.directory) ?? []));
     if (this.place.allowsFaults === true) args.push("--allow-faults", this.directory);
     const log = openSync(join(this.directory, `n${id}.log`), "a"); // its own: whoever sees it end can read its last words
-    this.children.set(id, spawn(program, args, { stdio: ["ignore", "ignore", log], env: engineSettings }));
+    this.children.set(id, spawn(program, args, { stdio: ["ignore", "ignore", log], env: nodeEngineSettings }));
     closeSync(log);
   }
 

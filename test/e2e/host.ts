@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { engineSettings } from "../cluster/process_cluster.ts";
+import { nodeEngineSettings } from "../../src/runtime/bun_settings.ts";
 import { PATH } from "../helpers/binary.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { loggedProgress, untilDone } from "../helpers/until.ts";
@@ -46,7 +46,7 @@ export class Host {
   /** Starts a node and waits until it logs `text`. */
   async start(line: string, text: string | RegExp = " serving "): Promise<void> {
     this.log = "";
-    const [cwd, env] = [this.home, { ...engineSettings, ...this.options.env }]; // saves an exec
+    const [cwd, env] = [this.home, { ...nodeEngineSettings, ...this.options.env }]; // saves an exec
     const node = spawn("env", [...this.enter, "sh", "-c", `exec env ${line} --exit-with-parent`], { cwd, env });
     for (const stream of [node.stdout, node.stderr]) stream.on("data", (data) => (this.log += String(data)));
     this.node = node;

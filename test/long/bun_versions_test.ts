@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { acceptedSettings, testedBunVersion } from "../../src/runtime/bun_settings.ts";
+import { testedBunVersion, usableSettings } from "../../src/runtime/bun_settings.ts";
 import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -12,21 +12,21 @@ import { root } from "./project.ts";
 
 const entry = join(root, "cli", "bun.ts");
 
-test("only the pinned Bun gets the engine settings without a trial", () => {
+test("the engine settings are those of the pinned Bun", () => {
   expect(testedBunVersion).toBe(Bun.version);
 });
 
-test("engine settings that would keep Bun from starting are left out", () => {
-  const known = { BUN_JSC_useFTLJIT: "0", MIMALLOC_PURGE_DELAY: "0", UV_THREADPOOL_SIZE: "16" };
-  const rejected = { BUN_JSC_removedOption: "1", BUN_JSC_useJIT: "a value of another type" };
-  expect(acceptedSettings(known)).toEqual(known);
-  expect(acceptedSettings({ BUN_JSC_anotherRemovedOption: "1", ...known, ...rejected })).toEqual(known);
+test("another version of Bun gets no engine setting that could keep it from starting", () => {
+  const harmless = { MIMALLOC_PURGE_DELAY: "0", UV_THREADPOOL_SIZE: "16" };
+  const settings = { ...harmless, BUN_JSC_largeHeapSize: "1" };
+  expect(usableSettings(settings, testedBunVersion)).toEqual(settings);
+  expect(usableSettings(settings, "9.0.0")).toEqual(harmless);
 });
 
 linuxTest("a node, a command and the library run without the unstable functions of Bun", () =>
   inTempDirectory(async (directory) => {
     const preload = join(directory, "preload.js");
-    writeFileSync(preload, "Bun.unsafe = undefined; Bun.shrink = undefined;");
+    writeFileSync(preload, "Bun.shrink = undefined;");
     await expectSourcesToRun([process.execPath, `--preload=${preload}`]);
   }),
 );

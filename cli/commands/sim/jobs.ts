@@ -5,7 +5,7 @@ import type { SeedRange } from "./commands.ts";
 import { optionsOf, type SimBatchResult, type SimSettings, type SimSummary } from "./request.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-/** The seeds per batch. A process runs its first two hundred seeds at half speed, until the JIT has warmed up. */
+/** The seeds per batch. The minimum spreads the cost of starting a process. */
 const batchSeedsMin = 200;
 const batchSeedsMax = 1000;
 /** The batches per process if there are enough seeds, so that the last batch does not delay the end for long. */
