@@ -1,6 +1,5 @@
 /** `proa lock` on Windows: a job ends before its lock can pass on. The node has TLS and users. */
 import { expect, test } from "bun:test";
-import { writeFileSync } from "node:fs";
 import { startWindowsGuard } from "../../cli/process/windows_guard.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
 import { freePorts } from "../helpers/free_port.ts";
@@ -106,8 +105,8 @@ testWithNode("a program cannot ask to leave the job, as the shells of Cygwin do"
     const start = (flags) => CreateProcessW(null, line, null, null, 0, flags, null, null, startup, new Uint8Array(24));
     const CREATE_BREAKAWAY_FROM_JOB = 0x1000000;
     console.log(start(0) !== 0, start(CREATE_BREAKAWAY_FROM_JOB) !== 0);`;
-  writeFileSync(machine.onC("leave.mjs"), script);
-  machine.batch("leave", "set BUN_BE_BUN=1", "proa leave.mjs");
+  await machine.program("breakaway", script);
+  machine.batch("leave", "breakaway");
   expect(await machine.proa.proa("lock leave -- leave")).toBe("true false");
 });
 
@@ -163,7 +162,7 @@ function programsSeenOn(machine: WindowsMachine): readonly string[] {
   return programs;
 }
 
-/** Windows has no command that suspends a process, so the runtime in the executable calls the system. */
+/** Windows has no command that suspends a process, so a script calls the system. */
 async function callOnProcess(
   machine: WindowsMachine,
   name: "NtSuspendProcess" | "NtResumeProcess",

@@ -50,10 +50,17 @@ export class WindowsMachine {
     return stdout;
   }
 
-  /** The output of a module that the runtime in the executable runs. */
+  /** Builds the program `NAME.exe` from the source of a module for Bun. */
+  async program(name: string, source: string): Promise<void> {
+    writeFileSync(this.onC(`${name}.mjs`), source);
+    const compile = { target: "bun-windows-x64", outfile: this.onC(`${name}.exe`) } as const;
+    await Bun.build({ entrypoints: [this.onC(`${name}.mjs`)], compile });
+  }
+
+  /** The output of a module that Bun runs. */
   async script(source: string): Promise<string> {
-    writeFileSync(this.onC("script.mjs"), source);
-    const { stdout, stderr } = await this.run([String.raw`C:\proa.exe`, "script.mjs"], { BUN_BE_BUN: "1" });
+    await this.program("script", source);
+    const { stdout, stderr } = await this.run([String.raw`C:\script.exe`]);
     return (stdout + stderr).trim();
   }
 

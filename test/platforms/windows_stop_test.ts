@@ -56,7 +56,7 @@ testOnWindows("a node that is still starting accepts the request", async (machin
     `node start --id 2 --data joining --join 127.0.0.1:${silent} --advertise ${address} --timeout 10m`,
   );
   await until("the node waits for its cluster", () => isAsked, waitMs);
-  const source = (path: string): string => JSON.stringify(`Z:${join(import.meta.dir, "../../src", path)}`);
+  const source = (path: string): string => JSON.stringify(join(import.meta.dir, "../../src", path));
   const script = `
     import ${source("runtime/bun.ts")};
     import { stopNode } from ${source("host/node_process.ts")};
