@@ -3,6 +3,8 @@
  * the installation page, in a folder that holds the zip file of a release. It uses this user's demo, on the default ports.
  *
  *     node scripts/quick_start.mjs [SHELL]
+ *
+ * With `PROA_RELEASE=FOLDER`, the README's quick start installs that release instead of building the clone.
  */
 import { spawnSync } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -37,10 +39,17 @@ const sections = readFileSync(new URL(`../${page}`, import.meta.url), "utf8")
   .replaceAll("\r", "")
   .split(/^## /m);
 const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
-const script = [...section.matchAll(/^```(?:sh|powershell)\n([^]*?)^```$/gm)].map(([, block]) => block).join("");
+const blocks = [...section.matchAll(/^```(?:sh|powershell)\n([^]*?)^```$/gm)].map(([, block]) => block);
+if (process.env.PROA_RELEASE !== undefined && process.platform !== "win32")
+  blocks[0] = `bin=$(dirname "$0")/bin
+sh "$PROA_RELEASE/install.sh" --dir "$bin"
+unset PROA_RELEASE
+export PATH="$bin:$PATH"
+proa demo up
+`;
 
 const directory = mkdtempSync(join(tmpdir(), "proa-quick-start-"));
-writeFileSync(join(directory, file), script);
+writeFileSync(join(directory, file), blocks.join(""));
 // A file, because the nodes of a failed run could keep a pipe open.
 const log = openSync(join(directory, "output"), "w");
 const { status, error } = spawnSync(process.argv[2] ?? shell, [...flags, join(directory, file)], {

@@ -3,7 +3,10 @@
  * files and the manual, the licences, the installer, and SHA256SUMS, which is also the installer's index. Publishes
  * nothing.
  *
- *     bun scripts/release.ts [--only host] [--out DIRECTORY]
+ *     bun scripts/release.ts [--only host] [--with DIRECTORY] [--out DIRECTORY]
+ *
+ * Only this machine's executable can be compiled ahead of time. `--with` names a directory with the downloads that other
+ * machines have compiled. The remaining platforms get a build for the JIT.
  */
 import { createHash } from "node:crypto";
 import {
@@ -17,7 +20,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { compile, packageVersion, SigningError } from "./build.ts";
@@ -53,9 +56,14 @@ export const archived = [
 ];
 
 /** Writes a whole release to `directory` and returns the names of its executables. */
-function buildRelease(directory: string, wanted: readonly Platform[]): readonly string[] {
+function buildRelease(directory: string, wanted: readonly Platform[], given: readonly string[]): readonly string[] {
   mkdirSync(directory, { recursive: true });
-  const names = wanted.flatMap((platform) => buildPlatform(directory, platform) ?? []);
+  for (const file of given) cpSync(file, join(directory, basename(file)));
+  const names = wanted.flatMap((platform) =>
+    existsSync(join(directory, downloadName(platform)))
+      ? downloadName(platform)
+      : (buildPlatform(directory, platform) ?? []),
+  );
   writeArchive(directory);
   writeFileSync(join(directory, "THIRD_PARTY_NOTICES"), executableNotices());
   for (const name of ["LICENSE", "install.sh"]) cpSync(join(root, name), join(directory, name));
@@ -65,17 +73,31 @@ function buildRelease(directory: string, wanted: readonly Platform[]): readonly 
   return names;
 }
 
+function downloadName(platform: Platform): string {
+  return `proa-${packageVersion}-${platform}.${platform.startsWith("windows") ? "zip" : "gz"}`;
+}
+
+/** The paths of the downloads in `directory`. Any other file is an error, because its platform would get the JIT unnoticed. */
+function downloadsIn(directory: string): readonly string[] {
+  return readdirSync(directory).map((name) => {
+    if (platforms.some((platform) => downloadName(platform) === name)) return join(directory, name);
+    throw new Error(`Cannot release: ${join(directory, name)} is not a download of version ${packageVersion}`);
+  });
+}
+
 /** Leaves one compressed executable in `directory` and returns the name of its file, or null if it is omitted. */
 function buildPlatform(directory: string, platform: Platform): string | null {
   const isWindows = platform.startsWith("windows");
   const outfile = join(directory, isWindows ? "proa.exe" : "proa");
-  const name = `proa-${packageVersion}-${platform}.${isWindows ? "zip" : "gz"}`;
+  const name = downloadName(platform);
+  const isHost = platform === hostPlatform();
+  console.error(
+    `${name}: ${isHost ? "compiling to machine code, which takes up to a minute" : "building for the JIT"}`,
+  );
   try {
     // Bun uses its own executable for this platform, and downloads the others from the package registry.
     const fault = compile(
-      platform === hostPlatform()
-        ? { mode: "aot", target: null, outfile }
-        : { mode: "jit", target: `bun-${platform}`, outfile },
+      isHost ? { mode: "aot", target: null, outfile } : { mode: "jit", target: `bun-${platform}`, outfile },
     );
     if (fault !== null)
       console.error(`${name}: replaced the code signature with an ad-hoc signature, because ${fault}`);
@@ -188,12 +210,15 @@ function prepareDirectory(out: string | undefined): string {
 }
 
 function main(): void {
-  const { values } = parseArgs({ options: { only: { type: "string" }, out: { type: "string" } } });
+  const { values } = parseArgs({
+    options: { only: { type: "string" }, with: { type: "string" }, out: { type: "string" } },
+  });
   if (values.only !== undefined && values.only !== "host") throw new Error("Cannot release: --only takes host");
   const wanted = values.only === "host" ? [hostPlatform()] : platforms;
+  const given = values.with === undefined ? [] : downloadsIn(values.with);
   const directory = prepareDirectory(values.out);
   if (!pageIsCurrent()) throw new Error("Cannot release: the dashboard bundle is out of date; run npm run release");
-  for (const name of buildRelease(directory, wanted)) console.log(join(directory, name));
+  for (const name of buildRelease(directory, wanted, given)) console.log(join(directory, name));
 }
 
 if (import.meta.main) {

@@ -1,4 +1,4 @@
-# Tests every change, then builds the release files and runs them on each system.
+# Tests every change, compiles the executable on each platform, and runs the release files on each system.
 # A tag v* runs the release check instead of the tests, and creates a draft release.
 name: Test and release
 
@@ -29,7 +29,46 @@ jobs:
       - run: git config --global --add safe.directory '*'
       - run: .ci/run ${{ github.ref_type == 'tag' && 'release' || '' }}
 
+  compile: # the compiler cannot cross-compile
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { platform: linux-x64, runner: ubuntu-latest }
+          - { platform: linux-arm64, runner: ubuntu-24.04-arm }
+          - { platform: linux-x64-musl, runner: ubuntu-latest }
+          - { platform: linux-arm64-musl, runner: ubuntu-24.04-arm }
+          - { platform: darwin-arm64, runner: macos-latest }
+          - { platform: darwin-x64, runner: macos-15-intel }
+          - { platform: windows-x64, runner: windows-latest } # the job windows runs this download
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+      - if: ${{ !endsWith(matrix.platform, '-musl') }}
+        run: npm run release -- --only host
+        shell: bash
+      - if: ${{ !endsWith(matrix.platform, '-musl') && runner.os != 'Windows' }}
+        run: PROA_RELEASE=dist/release node scripts/quick_start.mjs
+      - if: endsWith(matrix.platform, '-musl') # not a job container, because actions do not run on Alpine for arm64
+        run: |
+          docker run --rm --init --volume "$PWD:/proa" --workdir /proa node:26-alpine sh -ec '
+            apk add curl git
+            git config --global --add safe.directory /proa
+            npm ci --ignore-scripts # Deno has no build for musl
+            npm run release -- --only host
+            PROA_RELEASE=dist/release node scripts/quick_start.mjs'
+      - uses: actions/upload-artifact@v7
+        with:
+          name: download-${{ matrix.platform }}
+          path: dist/release/proa-*-${{ matrix.platform }}.*
+          if-no-files-found: error
+
   build:
+    needs: compile
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
@@ -40,7 +79,12 @@ jobs:
       - name: Check that the tag matches the version
         if: github.ref_type == 'tag'
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
-      - run: npm run release
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: download-*
+          merge-multiple: true
+          path: ${{ runner.temp }}/downloads
+      - run: npm run release -- --with "$RUNNER_TEMP/downloads"
       - run: npm pack --pack-destination dist/release
       - run: sha256sum proa-*.tgz >>SHA256SUMS && sha256sum --check SHA256SUMS
         working-directory: dist/release

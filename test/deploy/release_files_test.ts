@@ -33,6 +33,29 @@ test("another program verifies and unpacks the zip file", () =>
     expect(unpacked).toEqual({ status: 0, stdout: "code".repeat(1250), stderr: "" });
   }));
 
+test("a release takes the downloads of other machines unchanged, and refuses one of another version", () =>
+  inTempDirectory(async (cwd) => {
+    const unix = ["linux-x64", "linux-arm64", "linux-x64-musl", "linux-arm64-musl", "darwin-arm64", "darwin-x64"];
+    const names = [...unix.map((name) => `${name}.gz`), "windows-x64.zip"].map(
+      (end) => `proa-${packageVersion}-${end}`,
+    );
+    mkdirSync(join(cwd, "given"));
+    for (const name of names) writeFileSync(join(cwd, "given", name), name);
+    const script = join(import.meta.dirname, "../../scripts/release.ts");
+    const release = (out: string) => run(process.execPath, [script, "--with", "given", "--out", out], { cwd });
+    expect(await release("first")).toMatchObject({ status: 0, stderr: "" });
+    for (const name of names) {
+      expect(readFileSync(join(cwd, "first", name), "utf8")).toBe(name);
+      expect(readFileSync(join(cwd, "first/SHA256SUMS"), "utf8")).toContain(`  ${name}\n`);
+    }
+    writeFileSync(join(cwd, "given/proa-0.0.1-linux-x64.gz"), "");
+    const refused = await release("second");
+    expect([refused.status, refused.stderr]).toEqual([
+      1,
+      expect.stringContaining("0.0.1-linux-x64.gz is not a download"),
+    ]);
+  }));
+
 const folder = `proa-${packageVersion}`;
 const testPosix = test.skipIf(process.platform === "win32");
 

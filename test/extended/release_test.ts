@@ -20,7 +20,9 @@ test("a release for this machine installs and runs", async () => {
       "--out",
       release,
     ]);
-    expect(built.stderr).toMatch(/^(.*-darwin-x64.gz: replaced the code signature .*\n)?$/);
+    expect(built.stderr).toMatch(
+      /^.*: compiling to machine code.*\n(.*-darwin-x64.gz: replaced the code signature .*\n)?$/,
+    );
     const archive = `proa-${packageVersion}-files.tar.gz`;
     const files = ["LICENSE", "THIRD_PARTY_NOTICES", "install.sh", archive, basename(built.stdout.trim())].sort();
     expect(fs.readdirSync(release).sort()).toEqual([...files, "SHA256SUMS"].sort());
