@@ -28,7 +28,6 @@ import { executableNotices, moduleNotices, ownLicense } from "./licenses/product
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
-const metafile = join(dist, "proa.meta.json");
 /** How long to wait for another process that is building: a build takes about a minute of CPU time. */
 const lockTimeoutMs = 30 * 60_000;
 
@@ -47,24 +46,36 @@ export function buildMode(): Mode {
 
 /** Builds the executable if it is out of date, and returns its path. */
 export function buildBinary(): string {
-  const outfile = join(dist, process.platform === "win32" ? "proa.exe" : "proa");
-  const mode = buildMode();
+  return buildIn(dist, buildMode());
+}
+
+/** The same for a build for the JIT, which is in `dist/jit` unless `dist/proa` is one. */
+export function buildJitBinary(): string {
+  return buildIn(jitDirectory(), "jit");
+}
+
+function jitDirectory(): string {
+  return buildMode() === "jit" ? dist : join(dist, "jit");
+}
+
+function buildIn(directory: string, mode: Mode): string {
+  const outfile = join(directory, process.platform === "win32" ? "proa.exe" : "proa");
   const make = (): void => {
     if (mode === "aot")
       console.error(`compiling ${relative(root, outfile)} to machine code, which takes up to a minute`);
-    compile({ mode, target: null, outfile, flags: [`--metafile=${metafile}`] });
+    compile({ mode, target: null, outfile, flags: [`--metafile=${join(directory, "proa.meta.json")}`] });
   };
-  return buildOnce({ outfile, stampFile: join(dist, "proa.inputs"), variant: mode, make });
+  return buildOnce({ outfile, stampFile: join(directory, "proa.inputs"), variant: mode, make });
 }
 
-/** The target of each `import()` in the executable, and the name of the chunk that it was compiled to. */
+/** The target of each `import()` in the build for the JIT, and the name of the chunk that it was compiled to. */
 export function lazyModules(): readonly { readonly source: string; readonly chunk: string }[] {
   return Object.entries(readMetafile().outputs).flatMap(([path, { entryPoint }]) =>
     entryPoint === undefined || !path.endsWith(".js") ? [] : { source: entryPoint, chunk: basename(path) },
   );
 }
 
-/** The source files in these chunks of the executable, and the built-in modules that they import when they load. */
+/** The source files in these chunks of the build for the JIT, and the built-in modules that they import when they load. */
 export function modulesIn(chunks: readonly string[]): {
   readonly sources: readonly string[];
   readonly builtins: readonly string[];
@@ -81,7 +92,7 @@ export function modulesIn(chunks: readonly string[]): {
 }
 
 function readMetafile(): Bun.BuildMetafile {
-  return JSON.parse(readFileSync(metafile, "utf8")) as Bun.BuildMetafile;
+  return JSON.parse(readFileSync(join(jitDirectory(), "proa.meta.json"), "utf8")) as Bun.BuildMetafile;
 }
 
 /** Builds the bundle for Deno if it is out of date, and returns its path. */

@@ -1,25 +1,25 @@
-/** The commands that scripts call in loops load only what they use, and parse as they would with the whole table. */
+/**
+ * The commands that scripts call in loops load only what they use, and parse as they would with the whole table. Only the
+ * build for the JIT can list the modules that it has loaded.
+ */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, join } from "node:path";
 import { commands } from "../../cli/commands/index.ts";
 import { dailyCommandIn } from "../../cli/commands/load.ts";
 import { splitWords } from "../../cli/input/shell_words.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
-import { modulesIn } from "../../scripts/build.ts";
+import { buildJitBinary, modulesIn } from "../../scripts/build.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { secureNode } from "../../src/server/secure_node.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
-import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { asAuthority, forLoopback, issue, lacksOpenssl } from "../net/tls/openssl.ts";
 import { proa } from "./in_process.ts";
 
-const binary = proaBinary();
-/** PROA_E2E_PROGRAM may have replaced the executable. */
-const isCompiled = basename(dirname(binary)) === "dist";
+const binary = buildJitBinary();
 
 /** bun:wrap holds the helpers of the bundler. Most other built-in modules load node:stream, which takes milliseconds. */
 const cheapBuiltins = [
@@ -69,27 +69,24 @@ async function expectFewModules(directory: string, variables: Readonly<Record<st
   }
 }
 
-test.skipIf(!isCompiled)("a daily command loads only its own declarations and cheap built-in modules", () =>
+test("a daily command loads only its own declarations and cheap built-in modules", () =>
   inTempDirectory((directory) =>
     withSingleNode(({ endpoint }) => expectFewModules(directory, { PROA_ENDPOINTS: endpoint })),
-  ),
-);
+  ));
 
-test.skipIf(!isCompiled || lacksOpenssl !== null)(
-  `a context with TLS adds no costly module${leftOut(lacksOpenssl)}`,
-  () =>
-    inTempDirectory((directory) => {
-      const root = issue(directory, "root", null, asAuthority);
-      const own = issue(directory, "own", root, forLoopback);
-      const settings = { ...own, ca: root.cert, mode: "required", clientCertificates: "required" } as const;
-      const { service } = secureNode(settings, silentLogger, { hasPeers: () => false });
-      return withSingleNode({ tls: service }, async ({ endpoint }) => {
-        const env = { XDG_CONFIG_HOME: directory };
-        const connection = ["-e", `https://${endpoint}`, "--ca", root.cert, "--cert", own.cert, "--key", own.key];
-        expect((await proa(["context", "add", "secure", ...connection], { env })).status).toBe(0);
-        await expectFewModules(directory, env);
-      });
-    }),
+test.skipIf(lacksOpenssl !== null)(`a context with TLS adds no costly module${leftOut(lacksOpenssl)}`, () =>
+  inTempDirectory((directory) => {
+    const root = issue(directory, "root", null, asAuthority);
+    const own = issue(directory, "own", root, forLoopback);
+    const settings = { ...own, ca: root.cert, mode: "required", clientCertificates: "required" } as const;
+    const { service } = secureNode(settings, silentLogger, { hasPeers: () => false });
+    return withSingleNode({ tls: service }, async ({ endpoint }) => {
+      const env = { XDG_CONFIG_HOME: directory };
+      const connection = ["-e", `https://${endpoint}`, "--ca", root.cert, "--cert", own.cert, "--key", own.key];
+      expect((await proa(["context", "add", "secure", ...connection], { env })).status).toBe(0);
+      await expectFewModules(directory, env);
+    });
+  }),
 );
 
 test("a daily line means the same with its own declaration as with the whole table", async () => {

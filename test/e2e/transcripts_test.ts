@@ -1,16 +1,16 @@
 /** The output and exit status of every subcommand in a shell, and of every route through curl. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, join } from "node:path";
 import { commands } from "../../cli/commands/index.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
-import { lazyModules } from "../../scripts/build.ts";
+import { buildJitBinary, lazyModules } from "../../scripts/build.ts";
 import { routesWith } from "../../src/protocols/rest/routes.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { play, stepsOf, transcripts } from "./transcript.ts";
 
-const binary = proaBinary();
+const [binary, jitBinary] = [proaBinary(), buildJitBinary()];
 
 /** The executable contains these modules but cannot load them: Bun has its own bcrypt. */
 const unreachable = ["node_modules/bcryptjs/index.js"];
@@ -18,12 +18,17 @@ const unreachable = ["node_modules/bcryptjs/index.js"];
 const exemptModule = /^node_modules\/@(aws-sdk|smithy)\//;
 const formatOptions: Readonly<Record<string, string>> = { "kv import": "from", "kv export": "format" };
 
-test("the transcripts hold, and run every command, format and lazily loaded module of the executable", () =>
+async function expectTranscriptsToHold(program: string, env = {}): Promise<void> {
+  expect((await Promise.all(transcripts.map((name) => play(name, [program], env)))).flat()).toEqual([]);
+}
+
+if (binary !== jitBinary) test("the transcripts hold", () => expectTranscriptsToHold(binary));
+
+// Only this build can list the modules that it has loaded.
+test("the transcripts hold on the JIT, and run every command, format and lazily loaded module", () =>
   inTempDirectory(async (directory) => {
     const env = { TEST_PROA_COVERAGE_FILE: join(directory, "coverage") };
-    const deviations = await Promise.all(transcripts.map((name) => play(name, [binary], env)));
-    expect(deviations.flat()).toEqual([]);
-    if (basename(dirname(binary)) !== "dist") return; // PROA_E2E_PROGRAM has replaced the executable
+    await expectTranscriptsToHold(jitBinary, env);
     const covered = new Set(readFileSync(env.TEST_PROA_COVERAGE_FILE, "utf8").trim().split("\n").flatMap(coveredBy));
     const uses = commands.flatMap(({ path, options }) => {
       const name = path.join(" ");
