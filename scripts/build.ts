@@ -276,7 +276,10 @@ function buildVersion(): string {
   return status === 0 ? `${packageVersion}+${stdout.trim()}` : packageVersion;
 }
 
-/** A hash of the names and contents of all inputs. The modification times of sources do not survive a checkout. */
+/**
+ * A hash of the names and contents of all inputs. The modification times of sources do not survive a checkout. The revision
+ * is no input, so a build keeps naming the commit that it was made from while later commits have the same sources.
+ */
 function fingerprint(): string {
   const hash = createHash("sha256");
   const scripts = ["build.ts", "code_signature.ts", "package/notices.mjs", "page_packages.json"];
@@ -292,7 +295,7 @@ function fingerprint(): string {
   }
   // A Bun that a user has relinked can have the same version and revision as the original.
   const { size, mtimeMs } = statSync(process.execPath);
-  return hash.update(`${Bun.version}\0${size}\0${mtimeMs}\0${buildVersion()}`).digest("hex");
+  return hash.update(`${Bun.version}\0${size}\0${mtimeMs}`).digest("hex");
 }
 
 /** Runs `action` while no other process does; the operating system frees the lock of a process that was killed. */

@@ -9,9 +9,10 @@ import { type Finished, run, type RunOptions } from "../helpers/run.ts";
 /** Says what it was built with, and what it was told by the environment and the directory that it was started in. */
 const program = `
   declare const PROA_VERSION: string;
-  const { PROBE: probe = null } = process.env;
+  const { PROBE: probe = null } = (globalThis as any).process.env;
   console.log(JSON.stringify({ version: PROA_VERSION, probe }));
   await Promise.resolve();
+  export {};
 `;
 
 /** What knows nothing of Bun. */
@@ -20,6 +21,8 @@ const portable = `
   declare const PROA_VERSION: string;
   console.log(PROA_VERSION, typeof hrtime);
 `;
+
+const withMode = (PROA_BUILD: string): RunOptions["env"] => ({ PATH: process.env["PATH"], PROA_BUILD });
 
 /** A repository with nothing but a program and the build script; removed at the end. */
 async function inSources(
@@ -36,7 +39,9 @@ async function inSources(
     fs.writeFileSync(join(home, "src", "other.ts"), "");
     fs.writeFileSync(join(home, "package.json"), '{ "version": "9.8.7", "type": "module" }');
     fs.writeFileSync(join(home, "tsconfig.json"), "{}");
-    await body(home, (...args) => run(process.execPath, [join(home, "scripts", "build.ts"), ...args]));
+    await body(home, (...args) =>
+      run(process.execPath, [join(home, "scripts", "build.ts"), ...args], { env: withMode("aot") }),
+    );
   } finally {
     fs.rmSync(home, { recursive: true });
   }
@@ -57,11 +62,12 @@ async function saidBy(home: string, options: RunOptions = {}): Promise<unknown> 
 
 const silent = { version: "9.8.7", probe: null };
 
-test("concurrent builds compile the executable once, and a source or revision change rebuilds it", () =>
+test("concurrent builds compile the executable once, and only a change of a source or the mode rebuilds it", () =>
   inSources(async (home, build) => {
     const together: readonly Finished[] = await Promise.all([build(), build(), build()]);
     expect(together.map((finished) => finished.status)).toEqual([0, 0, 0]);
-    expect(together.map((finished) => finished.stderr).sort()).toEqual(["", "", "built dist/proa\n"]);
+    const progress = expect.stringMatching(/^compiling dist\/proa .*\nbuilt dist\/proa\n$/);
+    expect(together.map((finished) => finished.stderr).sort()).toEqual(["", "", progress]);
     const first = inodeOf(home);
 
     const git = (...args: string[]): Promise<Finished> =>
@@ -77,7 +83,8 @@ test("concurrent builds compile the executable once, and a source or revision ch
     await git("add", "cli", "src", "scripts");
     expect((await git("commit", "--quiet", "--message", "first")).status).toBe(0);
     const revision = (await git("rev-parse", "--short=12", "HEAD")).stdout.trim();
-    await build();
+    expect((await build()).stderr).toBe("");
+    await run(process.execPath, [join(home, "scripts", "build.ts")], { env: withMode("jit") });
     expect(await saidBy(home)).toEqual({ ...silent, version: `9.8.7+${revision}` });
 
     fs.writeFileSync(join(home, "src", "other.ts"), "// changed");
@@ -134,14 +141,16 @@ test("the executable loads no external code or settings, and survives a failed b
 test.skipIf(process.platform !== "linux")(
   "a modified Bun of the same version rebuilds the executable, which then contains that Bun",
   () =>
-    inSources(async (home, build) => {
-      await build();
+    inSources(async (home) => {
+      const build = (bun: string): Promise<Finished> =>
+        run(bun, [join(home, "scripts", "build.ts")], { env: withMode("jit") }); // as the licence notice says
+      await build(process.execPath);
       const modified = join(home, "bun");
       const marker = "Bun is a fast JavaScript runtime";
       const bytes = fs.readFileSync(process.execPath);
       bytes.write("Bun is my own", bytes.indexOf(marker));
       fs.writeFileSync(modified, bytes, { mode: 0o755 });
-      expect(await run(modified, [join(home, "scripts", "build.ts")])).toMatchObject({ stderr: "built dist/proa\n" });
+      expect(await build(modified)).toMatchObject({ stderr: "built dist/proa\n" });
       expect(fs.readFileSync(join(home, "dist", "proa")).includes("Bun is my own")).toBe(true);
     }),
 );
