@@ -1,5 +1,5 @@
 /** Implements `proa kv ls`: lists keys and values page by page, or counts the keys. */
-import type { Hint, HintPart, SuggestedCommand } from "../../../src/lib/errors.ts";
+import { type Hint, type HintPart, ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
@@ -95,13 +95,26 @@ function searchWords(text: string | undefined): readonly string[] {
 
 async function count(request: LsRequest, context: Context): Promise<void> {
   if (request.values) throw usageError("kv ls", "--values and --count are mutually exclusive");
+  const { revision, count } = await countOf(listingOf(request, true), context);
+  context.output.result({ revision, count }, () => `${count}\n`);
+  if (count === 0) await notePattern(request, context);
+}
+
+/** The number of lines of a listing. The node counts a range, but neither the matches of a search nor directories. */
+async function countOf(listing: Listing, context: Context): Promise<{ revision: number; count: number }> {
+  const { range, consistency, rev, limit = Infinity } = listing;
+  if (listing.search === undefined && listing.levels === undefined) {
+    const query = { ...range, consistency, revision: rev, limit: 1, keys_only: true, count: true };
+    const { revision, count } = await listKeys(clientOf(context), query);
+    if (count === undefined) throw new ProaError("INTERNAL", "Cannot count keys: the response lacks count");
+    return { revision, count: Math.min(count, limit) };
+  }
   let [revision, count] = [0, 0];
-  for await (const page of pages(listingOf(request, true), context)) {
+  for await (const page of pages(listing, context)) {
     revision ||= page.revision;
     count += page.items.length;
   }
-  context.output.result({ revision, count }, () => `${count}\n`);
-  if (count === 0) await notePattern(request, context);
+  return { revision, count };
 }
 
 /** Explains an empty listing of `app/*`, or an empty search for `*word*`. */

@@ -1,0 +1,66 @@
+/** How many requests, bytes and connections the commands need to read many keys. */
+import { expect, test } from "bun:test";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { splitWords } from "../../cli/input/shell_words.ts";
+import type { Client } from "../../src/mod.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { proa } from "./in_process.ts";
+
+interface Cost {
+  readonly stdout: string;
+  /** The query of each request. */
+  readonly queries: readonly URLSearchParams[];
+  readonly responseBytes: number;
+  readonly connections: number;
+}
+
+type Measure = (line: string) => Promise<Cost>;
+
+/** Each command reaches the node through a relay of its own, which counts its traffic. */
+function withNode(body: (client: Client, measure: Measure) => Promise<void>): Promise<void> {
+  return withSingleNode(({ client, service }) =>
+    body(client, async (line) => {
+      const sockets: Socket[] = [];
+      let [sent, responseBytes] = ["", 0];
+      const relay = createServer((near) => {
+        const far = connect(service.port, "127.0.0.1");
+        for (const socket of [near, far]) sockets.push(socket.on("error", () => undefined));
+        near.on("data", (chunk) => (sent += chunk)).pipe(far);
+        far.on("data", (chunk) => (responseBytes += chunk.length)).pipe(near);
+      });
+      await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
+      const env = { PROA_ENDPOINTS: `127.0.0.1:${(relay.address() as AddressInfo).port}`, PROA_TIMEOUT: "5m" };
+      const { stdout, stderr, status } = await proa(splitWords(line), { env });
+      relay.close();
+      for (const socket of sockets) socket.destroy();
+      expect(status, stderr).toBe(0);
+      const queries = [...sent.matchAll(/^GET \S+\?(\S+)/gm)].map(([, query]) => new URLSearchParams(query));
+      return { stdout, queries, responseBytes, connections: sockets.length / 2 };
+    }),
+  );
+}
+
+function putMany(client: Client, count: number, keyOf: (at: number) => string) {
+  return client.txn(
+    { then: Array.from({ length: count }, (_, at) => ({ put: keyOf(at), value: "v" })) },
+    { large: true },
+  );
+}
+
+const linesOf = ({ stdout }: Cost): number => stdout.split("\n").length - 1;
+
+test("ls --count downloads no keys, and equals the number of lines of the listing", () =>
+  withNode(async (client, measure) => {
+    const { revision } = await putMany(client, 300, (at) => `app/${at % 3}/key${at}`);
+    await client.deleteRange({ prefix: "app/1/" });
+    await client.put("other", "v");
+    const ranges = ["", "app/", "none/", "--start app/0/key2 --end app/2/key5", "app/ --consistency stale"];
+    const options = [`app/ --rev ${revision}`, "app/ --limit 7", "app/ --limit 999"];
+    const listed = ["app/ --depth 1", "app/ --search key2"];
+    for (const flags of [...ranges, ...options, ...listed]) {
+      const counted = await measure(`kv ls ${flags} --count --json`);
+      const count = linesOf(await measure(`kv ls ${flags}`));
+      expect([flags, JSON.parse(counted.stdout)]).toEqual([flags, { revision: revision + 2, count }]);
+      if (!listed.includes(flags)) expect(counted.responseBytes).toBeLessThan(1000);
+    }
+  }));
