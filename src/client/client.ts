@@ -93,13 +93,10 @@ import { HistoryPin } from "./history_pin.ts";
 import { pageSize } from "../lib/simulation.ts";
 import { TimeBudget } from "../lib/time_budget.ts";
 import { throwIfAborted } from "../lib/sleep.ts";
-import { pagesOf } from "../lib/pages.ts";
+import { pageKeysMax, pagesOf } from "../lib/pages.ts";
 import { onAbort } from "../lib/signals.ts";
 import type { ContextKeeper } from "./context/keeper.ts";
 import { hideFields } from "../lib/hidden_fields.ts";
-
-/** The number of keys in the pages of a long read. A page is decoded in one step, which takes a few milliseconds. */
-const pageKeysMax = 4000;
 
 const timeoutMsDefault = 5000;
 /** An empty range. */

@@ -1,5 +1,11 @@
 /** Reads a listing page by page: keys, versions or leases, over any protocol. */
 
+/**
+ * The number of keys or versions in the pages of a long read. A page is decoded in one step, which takes a few milliseconds.
+ * A page without a limit can outlast the timeout of an attempt, and is then requested again.
+ */
+export const pageKeysMax = 4000;
+
 /** `Cursor` is where a page starts: a key, or a revision. */
 export interface PageRequest<Cursor> {
   readonly start: Cursor;

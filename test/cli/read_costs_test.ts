@@ -64,3 +64,23 @@ test("ls --count downloads no keys, and equals the number of lines of the listin
       if (!listed.includes(flags)) expect(counted.responseBytes).toBeLessThan(1000);
     }
   }));
+
+test.each([
+  ["kv ls app/", 4100, ["4000", "4000"]],
+  ["kv ls app/ --limit 4050", 4050, ["4000", "50"]],
+  ["kv del --prefix app/ --dry-run", 4101, ["4000", "4000"]],
+])("%s reads pages with a limit, at one revision", (line, lines, limits) =>
+  withNode(async (client, measure) => {
+    const { revision } = await putMany(client, 4100, (at) => `app/${at}`);
+    const cost = await measure(line);
+    expect([linesOf(cost), cost.queries.map((query) => query.get("limit"))]).toEqual([lines, limits]);
+    expect(cost.queries.map((query) => query.get("revision"))).toEqual([null, String(revision)]);
+  }),
+);
+
+test("the history of a key is read in pages with a limit", () =>
+  withNode(async (client, measure) => {
+    await Promise.all(Array.from({ length: 4100 }, () => client.put("key", "v")));
+    const cost = await measure("kv history key");
+    expect([linesOf(cost), cost.queries.map((query) => query.get("limit"))]).toEqual([4100, ["4000", "4000"]]);
+  }));

@@ -17,7 +17,7 @@ import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyHistory } from "../../../src/client/http/kv_requests.ts";
 import { type Hint, proa, ProaError } from "../../../src/lib/errors.ts";
 import { momentText } from "../../../src/lib/moment.ts";
-import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
+import { joinPages, pageKeysMax, pagesOf } from "../../../src/lib/pages.ts";
 import { messageText } from "./writers.ts";
 
 type Version = Json<"history">["versions"][number];
@@ -66,9 +66,11 @@ async function printVersions(
   filters: HistoryFilters,
   context: Context,
 ): Promise<void> {
-  const pages = pagesOf({ start: filters.below, limit: request.limit }, async ({ start: below, limit }) => {
-    const page = await keyHistory(clientOf(context), { ...filters, key, below, limit });
-    return { ...page, items: page.versions, next: page.below ?? null };
+  const pages = pagesOf({ start: filters.below, limit: request.limit }, async (wanted) => {
+    const limit = Math.min(wanted.limit ?? Infinity, pageKeysMax);
+    const page = await keyHistory(clientOf(context), { ...filters, key, below: wanted.start, limit });
+    // Later pages hold only older versions, so the result is that of the first page's revision.
+    return { ...page, revision: wanted.revision ?? page.revision, items: page.versions, next: page.below ?? null };
   });
   const { items: versions, revision, compacted_revision, more, below } = await joinPages(pages);
   if (versions.length === 0) throw emptyError(request, compacted_revision);

@@ -2,7 +2,7 @@
 import { assert } from "../../lib/assert.ts";
 import { proa } from "../../lib/errors.ts";
 import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
-import { pagesOf } from "../../lib/pages.ts";
+import { pageKeysMax, pagesOf } from "../../lib/pages.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import { type KeyRange, keyBytes, largeTxnLimits } from "../../wire/mod.ts";
 import type { CallOptions, RangeOptions } from "../calls.ts";
@@ -53,7 +53,6 @@ export interface RangeReader {
   range(selection: Selection, options?: RangeOptions): Promise<RangePage>;
 }
 
-const pageKeysMax = 4000;
 const locks = { start: keyBytes(lockPrefix), end: keyBytes(lockPrefix.replace(/\/$/, "0")) };
 
 /** `revision` is null for the current one. Rejects with TOO_LARGE as soon as too many keys differ. */
