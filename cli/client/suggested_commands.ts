@@ -28,8 +28,16 @@ export function noteCommand(note: Hint, context: Context): void {
 
 /** The text of `hint`, with the connection flags in each command. */
 export function connectedText(hint: Hint, context: Context): string {
-  const flags = { connection: connectionFlags(context), target: targetFlags(hint, context) };
-  return hintText(mapCommands(hint, (command) => withConnection(command, flags)));
+  return hintText(connectorOf(context)(hint));
+}
+
+/** Returns a function that adds the connection flags to hints. For a loop, because it reads the saved contexts only once. */
+export function connectorOf(context: Context): (hint: Hint) => Hint {
+  let connection: readonly Flag[] | undefined;
+  return (hint) => {
+    const flags = { connection: (connection ??= connectionFlags(context)), target: targetFlags(hint, context) };
+    return mapCommands(hint, (command) => withConnection(command, flags));
+  };
 }
 
 /**

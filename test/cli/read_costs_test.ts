@@ -1,10 +1,18 @@
-/** How many requests, bytes and connections the commands need to read many keys. */
+/** How many requests, bytes, connections and system calls the commands need to read many keys. */
 import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { splitWords } from "../../cli/input/shell_words.ts";
 import type { Client } from "../../src/mod.ts";
-import { withSingleNode } from "../cluster/single_node.ts";
+import { targetFlags, withSingleNode } from "../cluster/single_node.ts";
+import { run } from "../helpers/run.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
 import { proa } from "./in_process.ts";
+import { proaCommand } from "./proa.ts";
+
+const noStrace = missing(["strace"]);
 
 interface Cost {
   readonly stdout: string;
@@ -84,3 +92,22 @@ test("the history of a key is read in pages with a limit", () =>
     const cost = await measure("kv history key");
     expect([linesOf(cost), cost.queries.map((query) => query.get("limit"))]).toEqual([4100, ["4000", "4000"]]);
   }));
+
+test.skipIf(noStrace !== null)(`history --prefix reads the contexts once for all revisions${leftOut(noStrace)}`, () =>
+  withSingleNode(({ client, endpoint }) =>
+    inTempDirectory(async (directory) => {
+      const [env, trace] = [{ XDG_CONFIG_HOME: directory }, join(directory, "trace")];
+      await proa(["context", "add", "local", "--endpoints", endpoint], { env });
+      await Promise.all(Array.from({ length: 50 }, (_, at) => client.put(`--rev/${at}`, "v")));
+      const history = async (limit: number) => {
+        const args = ["kv", "history", "--prefix=--rev", "--limit", String(limit)];
+        const { stdout } = await run("strace", ["-fo", trace, "-e", "trace=%file", ...proaCommand, ...args], { env });
+        return { lines: stdout.trim().split("\n"), reads: readFileSync(trace, "utf8").match(/contexts\.json/g).length };
+      };
+      await history(1); // the first command refreshes the context
+      const [one, all] = [await history(1), await history(50)];
+      expect([all.lines.length, all.reads]).toEqual([50, one.reads]);
+      expect(all.lines[49]).toEndWith(`\tproa kv revert --prefix=--rev --rev 1 --until 2 ${targetFlags}`);
+    }),
+  ),
+);

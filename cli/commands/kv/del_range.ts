@@ -1,7 +1,7 @@
 /** Deletes a range around the entries of etcd locks, whose holders do not watch their keys and would keep running. */
 import { hash } from "node:crypto";
 import { clientOf } from "../../client/client.ts";
-import { connectedText } from "../../client/suggested_commands.ts";
+import { connectorOf } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { warn } from "../../output/output.ts";
@@ -13,7 +13,7 @@ import { conditionError } from "../../../src/client/keys/batch_operations.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { lockNameOf } from "../../../src/client/leases/lock_entries.ts";
 import { isProtected, keyKindOf } from "../../../src/client/leases/protected_keys.ts";
-import { nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
+import { hintText, nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { type KeyRange, keyText, leasesPageMax, txnOperationsMax } from "../../../src/wire/mod.ts";
@@ -42,8 +42,9 @@ export async function deleteRange(range: KeyRange, options: DeleteOptions, conte
   const kept = await withoutServices(ofEtcd, context);
   const deletion = await deleteParts(await partsBetween(kept, range, context), { ...options, range }, context);
   if (entries === null) context.output.note("the range was not checked for locks, because this user may not read it");
+  const connect = connectorOf(context);
   for (const { key, lease } of kept) {
-    const hint = connectedText(["to end that lock: ", proa`lease revoke ${lease}`], context);
+    const hint = hintText(connect(["to end that lock: ", proa`lease revoke ${lease}`]));
     warn(`kept ${escapeBytes(key)}, the entry of an etcd lock; ${hint}`);
   }
   const services = ofEtcd.length - kept.length;

@@ -1,6 +1,6 @@
 /** Prints the history by revision, for `proa kv history --prefix` and `--diff`. */
 import { clientOf } from "../../client/client.ts";
-import { connectedText } from "../../client/suggested_commands.ts";
+import { connectorOf } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { localTimeText } from "../../output/local_time.ts";
@@ -12,9 +12,11 @@ import { kvCommand, typedKey, type TypedKeys } from "./hints.ts";
 import { keyOrRange } from "./range.ts";
 import type { Json, QueryInput } from "../../../src/api/types.ts";
 import { rangeHistory, revisionAt } from "../../../src/client/http/kv_requests.ts";
+import { commandsIn } from "../../../src/lib/connected_command.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { compareBytes, prefixEnd, successor } from "../../../src/lib/key_order.ts";
 import { bytesOfJson } from "../../../src/lib/key_text.ts";
+import { quoteLine, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
 import { messageText } from "./writers.ts";
@@ -49,14 +51,15 @@ export async function printRevisions(
   const listing: Listing = { revision: 0, compactedRevision: 0, below: null };
   const isGrouped = request.diff || stdoutIsTerminal();
   const collected: object[] = [];
+  const undoOf = undoCommands(context);
   let count = 0;
   let hasMessages = false;
   for await (const revisions of revisionsOf(request, filters, listing, context)) {
     const undone: TypedKeys[] = [];
-    for (const entry of revisions) undone.push(await keysOfUndo(entry, request, context));
+    for (const { revision, deployment } of revisions)
+      undone.push(deployment === true ? await keysOfApply(revision, request, context) : request);
     const texts = revisions.map((entry, at) => {
-      const span = ["--rev", entry.revision - 1, "--until", entry.revision];
-      const undo = connectedText(kvCommand("revert", undone[at] ?? request, span), context);
+      const undo = undoOf(undone[at] ?? request, entry.revision);
       const separator = count++ === 0 ? "" : "\n";
       if (output.mode === "jsonl") return jsonLine({ ...entry, undo });
       if (output.mode === "table")
@@ -78,6 +81,27 @@ export async function printRevisions(
   else if (await reachesCompacted(request, compactedRevision, context))
     output.note(`the changes up to revision ${compactedRevision} are compacted`);
   return { count, compactedRevision };
+}
+
+/** Returns the text of the command that undoes a revision. Only its two numbers are formatted for each revision. */
+function undoCommands(context: Context): (keys: TypedKeys, revision: number) => string {
+  const connect = connectorOf(context);
+  const surroundings = new WeakMap<TypedKeys, { readonly head: string; readonly tail: string }>();
+  const build = (keys: TypedKeys) => {
+    const words = commandsIn(connect(kvCommand("revert", keys, ["--rev"]))).flatMap(({ command }) => command);
+    const end = words.indexOf("--rev") + 1; // a key or prefix with this name follows `--` or `=`
+    return {
+      head: quoteLine(words.slice(0, end)),
+      tail: words
+        .slice(end)
+        .map((word) => ` ${quoteWord(word)}`)
+        .join(""),
+    };
+  };
+  return (keys, revision) => {
+    const { head, tail } = surroundings.getOrInsertComputed(keys, build);
+    return `${head} ${revision - 1} --until ${revision}${tail}`;
+  };
 }
 
 /** Yields whole revisions, page by page, and fills in `listing`. */
@@ -124,13 +148,13 @@ function rangeOf(request: HistoryRequest): KeyRange {
 }
 
 /** The undo of an apply covers its keys outside the listing too, or it would leave a mix of two configurations. */
-async function keysOfUndo(entry: Revision, request: HistoryRequest, context: Context): Promise<TypedKeys> {
+async function keysOfApply(revision: number, request: HistoryRequest, context: Context): Promise<TypedKeys> {
   const { start, end } = rangeOf(request);
-  if (entry.deployment !== true || start.length === 0) return request;
+  if (start.length === 0) return request;
   // The widest folder that the user may read.
   const folderLengths = [0, ...[...start.keys()].filter((at) => start[at] === 0x2f).map((at) => at + 1)];
   for (const length of folderLengths) {
-    const keys = await changedKeys(start.subarray(0, length), entry.revision, context);
+    const keys = await changedKeys(start.subarray(0, length), revision, context);
     if (keys === null) continue;
     if (keys.every((key) => compareBytes(key, start) >= 0 && (end === null || compareBytes(key, end) < 0))) break;
     const shared = start.findIndex((byte, at) => keys.some((key) => key[at] !== byte));
