@@ -20,6 +20,7 @@ export function clientOf(
     ...context.authentication,
     endpoints,
     deadline,
+    sharesConnections: true,
     space: context.globals.space,
     ...(endpoints.join() === endpointsOf(context).join() && { clusters: clusterChoiceOf(context) }),
     trace: (line) => context.output.trace(line),

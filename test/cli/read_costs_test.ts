@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { splitWords } from "../../cli/input/shell_words.ts";
 import type { Client } from "../../src/mod.ts";
 import { targetFlags, withSingleNode } from "../cluster/single_node.ts";
+import { countingRelay } from "../helpers/counting_relay.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -28,22 +28,12 @@ type Measure = (line: string) => Promise<Cost>;
 function withNode(body: (client: Client, measure: Measure) => Promise<void>): Promise<void> {
   return withSingleNode(({ client, service }) =>
     body(client, async (line) => {
-      const sockets: Socket[] = [];
-      let [sent, responseBytes] = ["", 0];
-      const relay = createServer((near) => {
-        const far = connect(service.port, "127.0.0.1");
-        for (const socket of [near, far]) sockets.push(socket.on("error", () => undefined));
-        near.on("data", (chunk) => (sent += chunk)).pipe(far);
-        far.on("data", (chunk) => (responseBytes += chunk.length)).pipe(near);
-      });
-      await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
-      const env = { PROA_ENDPOINTS: `127.0.0.1:${(relay.address() as AddressInfo).port}`, PROA_TIMEOUT: "5m" };
+      using relay = await countingRelay(service.port);
+      const env = { PROA_ENDPOINTS: `127.0.0.1:${relay.port}`, PROA_TIMEOUT: "5m" };
       const { stdout, stderr, status } = await proa(splitWords(line), { env });
-      relay.close();
-      for (const socket of sockets) socket.destroy();
       expect(status, stderr).toBe(0);
-      const queries = [...sent.matchAll(/^GET \S+\?(\S+)/gm)].map(([, query]) => new URLSearchParams(query));
-      return { stdout, queries, responseBytes, connections: sockets.length / 2 };
+      const queries = [...relay.sent.matchAll(/^GET \S+\?(\S+)/gm)].map(([, query]) => new URLSearchParams(query));
+      return { stdout, queries, responseBytes: relay.responseBytes, connections: relay.connections };
     }),
   );
 }
@@ -91,6 +81,13 @@ test("the history of a key is read in pages with a limit", () =>
     await Promise.all(Array.from({ length: 4100 }, () => client.put("key", "v")));
     const cost = await measure("kv history key");
     expect([linesOf(cost), cost.queries.map((query) => query.get("limit"))]).toEqual([4100, ["4000", "4000"]]);
+  }));
+
+test("the pages of a command share a connection", () =>
+  withNode(async (client, measure) => {
+    await putMany(client, 1500, (at) => `app/${at % 5}/${at}`);
+    const cost = await measure("kv ls app/ --depth 1");
+    expect([linesOf(cost), cost.queries.length, cost.connections]).toEqual([5, 6, 1]);
   }));
 
 test.skipIf(noStrace !== null)(`history --prefix reads the contexts once for all revisions${leftOut(noStrace)}`, () =>

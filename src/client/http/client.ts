@@ -35,6 +35,8 @@ export interface HttpClientOptions {
   readonly endpoints: readonly string[];
   /** Default: the system's. */
   readonly platform?: Platform;
+  /** Whether pages share a connection, which stays open briefly after the last one. */
+  readonly sharesConnections?: boolean;
   /** When to give up, on the clock of the platform. */
   readonly deadline: number;
   /** When it is aborted, the deadline counts as passed. */
