@@ -40,7 +40,7 @@ export function twinsOf(names: Iterable<string>, siblings: Siblings): ReadonlyMa
 }
 
 /** Ignores every difference that some file system ignores, and a few more. */
-function foldedName(name: string): string {
+export function foldedName(name: string): string {
   const uncased = name.normalize("NFKD").toLowerCase().toUpperCase().normalize("NFKD");
   return withoutFinalDots(uncased.replaceAll(/[\p{M}\p{Default_Ignorable_Code_Point}]/gu, ""));
 }

@@ -34,8 +34,8 @@ export const jobMutants: readonly Mutant[] = [
     files,
     {
       file: "cli/commands/kv/watch_known_files.ts",
-      find: "holds(path: string, item: KeyValue): boolean {",
-      replace: "holds(path: string, item: KeyValue): boolean { if (this.written.has(item)) return true;",
+      find: "if (status?.isFile() !== true ||",
+      replace: "if (this.written.has(item)) return true; if (status?.isFile() !== true ||",
     },
     {
       file: "cli/commands/kv/watch_plan.ts",

@@ -20,7 +20,7 @@ export const waitMutants: readonly Mutant[] = [
   ),
   mutant(
     "a written file is never followed by a reload after a crash",
-    { file: "cli/commands/kv/watch_files.ts", find: 'saved["reload"] === true', replace: "false" },
+    { file: "cli/commands/kv/watch_record.ts", find: 'saved["reload"] === true', replace: "false" },
     { file: writerTests, title: "a reload that failed or was killed" },
   ),
   mutant(

@@ -24,9 +24,11 @@ export class KnownFiles {
   private observations = new Map<string, Observation | undefined>();
   private timer: NodeJS.Timeout | undefined;
 
+  /** `onEdit` is called when the periodic look finds a file changed. */
+  constructor(private readonly onEdit: () => void) {}
+
   /** Whether the file has the value of `item`. Reads the file only if it may have changed. */
-  holds(path: string, item: KeyValue): boolean {
-    const status = fs.statSync(path, { throwIfNoEntry: false });
+  holds(path: string, item: KeyValue, status = fs.statSync(path, { throwIfNoEntry: false })): boolean {
     if (status?.isFile() !== true || status.size !== item.value.length) return false;
     if (this.verified.get(item) === signatureOf(status)) return true;
     // A file that this user cannot read would otherwise be written, and reloaded, in every batch.
@@ -45,18 +47,33 @@ export class KnownFiles {
     this.observe();
   }
 
-  /** Notes the access of the tracked paths, now and periodically, because it cannot be read after a delete. */
-  observe(): void {
+  forget(paths: readonly string[]): void {
+    for (const path of paths) this.observations.delete(resolve(path));
+  }
+
+  /** Notes the access of the tracked paths, now and periodically. Returns whether a file has changed since its last note. */
+  observe(): boolean {
+    let isEdited = false;
     for (const [path, last] of this.observations) {
       const status = orNull(() => fs.statSync(path));
-      if (status === null || signatureOf(status) === last?.signature) continue;
-      const access = accessOf(path, status);
-      const kind = status.isDirectory() ? "directory" : "file";
-      if (fs.existsSync(path)) this.observations.set(path, { signature: signatureOf(status), kind, access });
+      isEdited ||= last?.kind === "file" && (status === null || signatureOf(status) !== last.signature);
+      this.note(path, status);
     }
     clearTimeout(this.timer);
     const intervalMs = Math.max(observeIntervalMsMin, this.observations.size * observeIntervalMsPerPath);
-    this.timer = setTimeout(() => this.observe(), intervalMs).unref();
+    this.timer = setTimeout(() => {
+      if (this.observe()) this.onEdit();
+    }, intervalMs).unref();
+    return isEdited;
+  }
+
+  /** Tracks `path`, and notes its access, because that cannot be read after a delete. */
+  note(path: string, status = orNull(() => fs.statSync(path))): void {
+    const absolute = resolve(path);
+    if (status === null || signatureOf(status) === this.observations.get(absolute)?.signature) return;
+    const access = accessOf(path, status);
+    const kind = status.isDirectory() ? "directory" : "file";
+    if (fs.existsSync(path)) this.observations.set(absolute, { signature: signatureOf(status), kind, access });
   }
 
   lastAccessOf(path: string, kind: Observation["kind"]): FileAccess | undefined {

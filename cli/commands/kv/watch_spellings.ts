@@ -17,7 +17,7 @@ export class Spellings {
     names: readonly string[],
   ) {
     const paths = names.map((name) => ({ parent: "", parts: withoutSlash(name).split("/") }));
-    this.examine("", root, true, paths);
+    if (paths.length > 0) this.examine("", root, true, paths);
   }
 
   /** The same text for all names of one file: the spelling on disk, as far as the path exists. */

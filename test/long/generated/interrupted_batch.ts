@@ -35,6 +35,14 @@ const faults: Record<string, (operation: Operation) => boolean> = {
   "an error that cannot be undone": ({ paths }) => paths.some(isVisible),
 };
 
+/** Long names make the record so large that it is amended, not replaced. */
+const ballast = Object.fromEntries(Array.from({ length: 17 }, (_, at) => [String(at).padEnd(250, "x"), "1"]));
+const [replaced, replacing] = batches["replaces, adds and removes files"];
+batches["changes a few of many files"] = [
+  { ...ballast, ...replaced, e: null, "e/gone": "1" },
+  { ...ballast, ...replacing, f: null, "f/new": "2" },
+];
+
 for (const [subject, [before, after]] of Object.entries(batches)) {
   for (const [fault, failsLater] of Object.entries(faults)) {
     check(`the next run repairs a batch that ${subject}, after ${fault} at any operation`, (root) => {
@@ -75,6 +83,9 @@ for (const [subject, [before, after]] of Object.entries(batches)) {
       const [path, target] = paths;
       if (call === "fsyncSync") for (const unsynced of [contents, removals, records]) unsynced.delete(path);
       if (call === "writeFileSync") contents.add(path);
+      if (call === "writeFileSync" && isRecord(path)) records.add(path);
+      if (call === "writeFileSync" && isRecord(path) && removals.size > 0)
+        problems.push("an amendment comes too early");
       if (call !== "renameSync" && call !== "rmdirSync") return;
       if (contents.has(path)) problems.push(`${target} may be empty`);
       if (paths.some(isVisible) && records.size > 0) problems.push(`${paths} may change without a record`);
@@ -116,7 +127,7 @@ function watchOf(path: string, options = {}) {
 
 /** A watch whose service has loaded `tree`. */
 function reloaded(root: string, tree: Tree) {
-  const files = watchOf(root);
+  const files = watchOf(root, { isRepeated: Object.keys(ballast)[0] in tree });
   update(files, tree);
   files.onReloaded();
   return files;
