@@ -3,7 +3,7 @@
  * and ACL of the file that it replaces, and a symbolic link keeps pointing to it. Devices and pipes are never replaced.
  */
 import * as fs from "node:fs";
-import { dirname, join, resolve, sep } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { ProaError } from "./errors.ts";
 import { accessOf, type FileAccess, type FileOwner, OwnerError, setAccess } from "./file_access.ts";
 import { Rollback } from "./rollback.ts";
@@ -39,6 +39,13 @@ export interface FileContent extends FileOptions {
   readonly content: string | Uint8Array;
 }
 
+/** One sync that takes the place of the syncs of many files. */
+export interface SharedSync {
+  covers(descriptor: number): boolean;
+  /** Throws LOCAL_RESOURCE. */
+  run(): void;
+}
+
 /** The end of every temporary name. */
 export const temporarySuffix = ".tmp";
 
@@ -48,20 +55,25 @@ export function replaceFile(path: string, content: string | Uint8Array, options:
 }
 
 /** Replaces files that belong together. See {@link AtomicFile.commitAll}. */
-export function replaceFiles(contents: readonly FileContent[], rollback?: Rollback): void {
+export function replaceFiles(contents: readonly FileContent[], rollback?: Rollback, sync?: SharedSync): void {
   const files: AtomicFile[] = [];
+  const directories = new Map<string, string>();
   const given = new Map<string, string>();
   try {
     for (const { path, content, ...options } of contents) {
       const file = new AtomicFile(path, options);
       files.push(file);
-      const twin = given.get(canonicalPath(path));
+      const canonical = file.replacesFile
+        ? canonicalPath(path)
+        : join(directories.getOrInsertComputed(dirname(path), canonicalPath), basename(path));
+      const twin = given.get(canonical);
       if (twin !== undefined && twin !== path)
         throw new ProaError("USAGE", `Cannot write ${path}: ${twin} is the same file`);
-      given.set(canonicalPath(path), path);
+      given.set(canonical, path);
       file.append(content);
-      file.close();
+      file.close(sync);
     }
+    sync?.run();
     AtomicFile.commitAll(files, rollback);
   } finally {
     for (const file of files) file.abort();
@@ -122,6 +134,7 @@ export class AtomicFile {
         for (const file of files) {
           const undo = outer === undefined && file === files.at(-1) ? null : file.prepareUndo(rollback);
           file.attempt(() => renameOver(file.target.temporary, file.target.path));
+          forgetTemporary(file.target.temporary);
           if (undo !== null) rollback.onFailure(undo);
         }
       } finally {
@@ -130,12 +143,17 @@ export class AtomicFile {
     };
     if (outer === undefined) Rollback.run(renameAll);
     else renameAll(outer);
-    const durable = files.filter(({ options, target }) => syncsDirectory(target, options));
+    const durable = files.filter(({ options }) => options.isVolatile !== true);
     for (const [directory, file] of new Map(durable.map((each) => [dirname(each.target.path), each])))
       file.attempt(() => {
+        if (!syncsDirectory(file.target, file.options)) return;
         if (file.options.isInternal === true) syncDirectory(directory);
         else orNull(() => syncDirectory(directory), ...toleratedSyncCodes);
       });
+  }
+
+  get replacesFile(): boolean {
+    return this.target.exists;
   }
 
   append(content: string | Uint8Array): void {
@@ -143,11 +161,14 @@ export class AtomicFile {
     if (descriptor !== null) this.attempt(() => fs.writeFileSync(descriptor, content));
   }
 
-  /** Ends the content and syncs it, but replaces nothing yet. */
-  close(): void {
+  /** Ends the content and syncs it, but replaces nothing yet. With `shared`, the caller must run that sync. */
+  close(shared?: SharedSync): void {
     const { descriptor } = this;
     if (descriptor === null) return;
-    if (this.options.isVolatile !== true) this.attempt(() => syncFile(descriptor, this.target.temporary));
+    this.attempt(() => {
+      if (this.options.isVolatile !== true && shared?.covers(descriptor) !== true)
+        syncFile(descriptor, this.target.temporary);
+    });
     this.descriptor = null;
     this.attempt(() => fs.closeSync(descriptor));
   }
@@ -448,8 +469,13 @@ export function removeAtExit(path: string): void {
 
 /** Removes a path of {@link removeAtExit} now. */
 export function removeTemporary(path: string): void {
-  if (temporaries.delete(path)) orNull(() => fs.rmSync(path, { recursive: true, force: true }));
-  if (temporaries.size === 0) process.off("exit", removeTemporaries);
+  if (forgetTemporary(path)) orNull(() => fs.rmSync(path, { recursive: true, force: true }));
+}
+
+function forgetTemporary(path: string): boolean {
+  const wasKnown = temporaries.delete(path);
+  if (wasKnown && temporaries.size === 0) process.off("exit", removeTemporaries);
+  return wasKnown;
 }
 
 function removeTemporaries(): void {

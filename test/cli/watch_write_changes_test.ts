@@ -1,12 +1,14 @@
 /** The later batches of `proa kv watch --write`, which plan only the changed keys. */
 import { expect, test } from "bun:test";
 import * as fs from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { WrittenFiles } from "../../cli/commands/kv/watch_files.ts";
 import { warnings } from "../../cli/output/output.ts";
 import { KeyValue } from "../../src/client/keys/key_value.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { orNull } from "../../src/lib/system_errors.ts";
+import { openFileSystemSync } from "../../src/runtime/file_system_sync.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -68,6 +70,24 @@ test.skipIf(noStrace !== null)(`a put, a new key and a delete touch only their o
       );
       const writtenBytes = calls.map((call) => Number(/^write\(\d+<[^>]*\/out\/.* = (\d+)$/.exec(call)?.[1] ?? 0));
       expect(Math.sumPrecise(writtenBytes)).toBeWithin(1, 1000);
+    }),
+  ),
+);
+
+const noSharedSync = noStrace ?? (sharesSyncs() ? null : "syncfs is not used on this file system");
+
+test.skipIf(noSharedSync !== null)(`many files share one sync, before any gets its name${leftOut(noSharedSync)}`, () =>
+  withSingleNode(({ client, endpoint }) =>
+    inTempDirectory(async (cwd) => {
+      const then = Array.from({ length: 300 }, (_, at) => ({ put: `app/key${at}`, value: "content" }));
+      await client.txn({ then }, { large: true });
+      const watch = "kv watch --prefix app/ --write out --count 1".split(" ");
+      const strace = ["-o", "trace", "-e", "trace=fsync,syncfs,write,/^rename"];
+      await run("strace", [...strace, ...proaCommand, ...watch], { cwd, env: { PROA_ENDPOINTS: endpoint } });
+      const steps = fs.readFileSync(join(cwd, "trace"), "utf8").match(/^fsync|^syncfs|"content"|"out\/key/gm);
+      const [writes, renames] = ['"content"', '"out/key'].map((step) => then.map(() => step));
+      // The record and its directory come first.
+      expect(steps).toEqual(["fsync", "fsync", ...writes, "syncfs", ...renames, "fsync"]);
     }),
   ),
 );
@@ -135,6 +155,11 @@ test("reads the amendments of a record, and ignores a torn last line", () =>
     watch.update([], "lineage");
     expect([watch.needsReload, treeOf(root)]).toEqual([true, { "/given up": "", "/torn": "" }]);
   }));
+
+function sharesSyncs(): boolean {
+  using sync = openFileSystemSync(tmpdir());
+  return sync !== null;
+}
 
 function silencedWarnings(): Disposable {
   const { printed } = warnings;
