@@ -152,11 +152,26 @@ async function yamlText(items: readonly ExportItem[]): Promise<string> {
   };
   const options = { compat: "yaml-1.1", customTags: ["binary" as const], lineWidth: 0, directives: true };
   const readable = stringify(tree, options);
+  if (areOrdinary(items)) return readable;
   if (!readable.includes("\ufeff") && firstChanged(readable) === undefined) return readable;
   const quoted = stringify(tree, { ...options, defaultStringType: "QUOTE_DOUBLE", doubleQuotedAsJSON: true });
   const changed = firstChanged(quoted);
   if (changed !== undefined) throw cannotExport(changed, "an import of the YAML would not restore it");
   return quoted;
+}
+
+/**
+ * Whether the YAML of these keys need not be read back, which takes three times as long as writing it. That holds for plain
+ * names with one line of ASCII each, unless the document could be taken for an object of Kubernetes, or is too large.
+ */
+function areOrdinary(items: readonly ExportItem[]): boolean {
+  let bytes = 0;
+  return items.every((item) => {
+    const [name, text] = [nameOf(item), utf8Text(item.value)];
+    bytes += item.name.length + item.value.length;
+    const isPlainName = name.length <= 255 && /^\w[\w.-]*(?:\/\w[\w.-]*)*$/.test(name) && name !== "kind";
+    return isPlainName && text !== null && /^(?:[\w/[{][ -~]*)?$/.test(text) && bytes <= documentBytesMax;
+  });
 }
 
 /** Quoted so that a shell which sources the file expands nothing. */

@@ -1,6 +1,9 @@
 /** `proa kv export` and `proa kv import` against real nodes: binary data, a single revision and truncated input. */
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
+import * as fc from "fast-check";
+import { exportText } from "../../cli/export/formats.ts";
+import { readYaml } from "../../cli/import/yaml_pairs.ts";
 import type { Client } from "../../src/mod.ts";
 import { proa } from "./in_process.ts";
 import { jsonObject, proaCommand } from "./proa.ts";
@@ -221,3 +224,28 @@ test.skipIf(noTerminal !== null)(`export escapes control characters only on a te
     expect((await kv(["export", "--format", "env", "--prefix", "a/"])).stdout).toBe(`A='${value}'\n`);
   }),
 );
+
+test("an import restores the YAML of plain names and single lines, which the export does not read back", () => {
+  const words = fc.constantFrom(..."a 0 7 1.10 0x1F 0o7 1e3 1_0 null true No y 2027-01-09 _ __proto__ kind".split(" "));
+  const marks = fc.constantFrom(
+    ...Array.from({ length: 95 }, (_, at) => String.fromCharCode(32 + at)),
+    ": ",
+    " #",
+    " ",
+  );
+  const name = fc.array(words, { minLength: 1, maxLength: 3 }).map((parts) => parts.join("/"));
+  const value = fc.array(fc.oneof(words, marks), { maxLength: 5 }).map((parts) => parts.join(""));
+  const property = fc.asyncProperty(fc.array(fc.tuple(name, value), { maxLength: 4 }), async (drawn) => {
+    const names = drawn.map(([each]) => each);
+    const pairs = [...new Map(drawn)].filter(([each]) => !names.some((other) => other.startsWith(`${each}/`)));
+    const items = pairs.map(([each, text]) => ({
+      key: Buffer.from(each),
+      name: Buffer.from(each),
+      value: Buffer.from(text),
+    }));
+    const read = readYaml(await exportText(items, "yaml"), true).pairs;
+    const texts = read.map(({ command }) => [command.key, command.value].map((bytes) => Buffer.from(bytes).toString()));
+    expect(texts.sort()).toEqual(pairs.sort());
+  });
+  return fc.assert(property, { numRuns: 200, seed: 1 });
+});
