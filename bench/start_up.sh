@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Measures the CPU time (user and system, with child processes) of the commands that scripts call in loops, beside etcdctl and an
 # empty Bun executable. Each runs against one node on this machine, in plain text and with TLS and a client certificate. All programs
-# take turns, so other load affects them alike. Prints one JSON line for each command, with medians in milliseconds.
+# take turns, so other load affects them alike. Prints one JSON line for each command, with medians in milliseconds. The last line
+# has the CPU time and the elapsed time from the start of a new single node until it has served a put over the etcd API.
 # usage: bench/start_up.sh [RUNS [EARLIER_BUILD]]     needs etcd (Debian: etcd-server etcd-client), python3, bun and a built dist/proa
 set -euo pipefail
 runs=${1:-50}
@@ -16,16 +17,16 @@ stop() {
 trap stop EXIT
 
 mkdir "$work/bin"
-cp "$root/dist/proa" "$(command -v etcdctl)" "$work/bin"
+cp "$root/dist/proa" "$(command -v etcdctl)" "$(command -v etcd)" "$work/bin"
 if [ $# -ge 2 ]; then cp "$2" "$work/bin/earlier"; fi
 touch "$work/empty.ts"
-(cd "$work" && bun build empty.ts --compile --bytecode --outfile=built >/dev/null && cp built bin/empty)
+(cd "$work" && bun build empty.ts --compile --aot --trim --outfile=built >/dev/null && cp built bin/empty)
 # A file that was just written starts up to 15% faster than one that was read from disk, so the copies leave the page cache.
 for program in "$work"/bin/*; do sync "$program" && dd if="$program" iflag=nocache count=0 status=none; done
 
 unset "${!PROA_@}" "${!ETCD@}" "${!XDG_@}"
 export ETCDCTL_API=3
-read -ra ports < <(python3 -c 'import socket; print(*(s.getsockname()[1] for s in [socket.create_server(("127.0.0.1", 0)) for _ in range(8)]))')
+read -ra ports < <(python3 -c 'import socket; print(*(s.getsockname()[1] for s in [socket.create_server(("127.0.0.1", 0)) for _ in range(11)]))')
 proa() { HOME="$work/$1" "$work/bin/proa" "${@:2}" >/dev/null; }
 start_proa() {
   mkdir "$work/$1"
@@ -49,10 +50,10 @@ start_etcd plain "http://127.0.0.1:${ports[4]}" "${ports[5]}"
 start_etcd tls "https://127.0.0.1:${ports[6]}" "${ports[7]}" \
   --cert-file "$pki/node.crt" --key-file "$pki/node.key" --trusted-ca-file "$pki/ca.crt" --client-cert-auth
 
-python3 - "$work" "$runs" "${ports[1]}" "${ports[4]}" "${ports[6]}" <<'PYTHON'
-import json, os, statistics, sys
+python3 - "$work" "$runs" "${ports[1]}" "${ports[4]}" "${ports[6]}" "${ports[@]:8}" <<'PYTHON'
+import glob, json, os, shutil, statistics, subprocess, sys, time, urllib.request
 
-work, runs, proa_port, etcd_port, etcd_tls_port = sys.argv[1:]
+work, runs, proa_port, etcd_port, etcd_tls_port, new_peer_port, new_service_port, new_port = sys.argv[1:]
 pki = f"{work}/tls/node/pki"
 settings = {
     "plain": {"PROA_ENDPOINTS": f"127.0.0.1:{proa_port}", "ETCDCTL_ENDPOINTS": f"127.0.0.1:{etcd_port}"},
@@ -87,4 +88,47 @@ for connection, variables in settings.items():
                 measured.append(cpu_ms(program, calls[program], env))
         medians = {f"{program}_ms": round(statistics.median(each[warm_up_runs:]), 1) for program, each in times.items()}
         print(json.dumps({"what": name, "connection": connection, **medians, "load": round(os.getloadavg()[0], 1)}), flush=True)
+
+peer, service, client = (f"127.0.0.1:{port}" for port in (new_peer_port, new_service_port, new_port))
+proa_start = f"node start --data data --id 1 --servers 1,{peer},{service} --etcd-port {new_port}"
+starts = {
+    "proa": proa_start,
+    "earlier": proa_start,
+    "etcd": f"--data-dir data --listen-client-urls http://{client} --advertise-client-urls http://{client} --listen-peer-urls http://{peer}"
+            f" --initial-advertise-peer-urls http://{peer} --initial-cluster default=http://{peer}",
+}
+direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+def is_put_served():
+    try:
+        direct.open(f"http://{client}/v3/kv/put", b'{"key": "YQ==", "value": "MQ=="}', timeout=30).close()
+        return True
+    except OSError:
+        return False
+
+def first_put_ms(program):
+    home = f"{work}/new"
+    os.mkdir(home)
+    started = time.monotonic()
+    node = subprocess.Popen([f"{work}/bin/{program}", *starts[program].split()], cwd=home, env={**os.environ, "HOME": home},
+                            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        while not is_put_served():
+            if node.poll() is not None or time.monotonic() - started > 60:
+                sys.exit(f"{program} did not start")
+            time.sleep(0.01)
+        elapsed = (time.monotonic() - started) * 1000
+        return sum(int(open(path).read().split()[0]) for path in glob.glob(f"/proc/{node.pid}/task/*/schedstat")) / 1e6, elapsed
+    finally:
+        node.kill()
+        node.wait()
+        shutil.rmtree(home)
+
+times = {program: [] for program in starts if os.path.exists(f"{work}/bin/{program}")}
+for _ in range(1 + max(1, int(runs) // 5)):
+    for program, measured in times.items():
+        measured.append(first_put_ms(program))
+medians = {f"{program}_{kind}": round(statistics.median(values), 1)
+           for program, each in times.items() for kind, values in zip(["ms", "elapsed_ms"], zip(*each[1:]))}
+print(json.dumps({"what": "node start", **medians, "load": round(os.getloadavg()[0], 1)}))
 PYTHON
