@@ -165,6 +165,18 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   L13: { tests: [["test/protocols/rest/kv_test.ts", "oversized keys and values fail"]] },
   L14: { tests: ["test/wire/frame_test.ts"], mutants: ["frames are not checked"] },
   L15: { tests: ["test/raft/rules_members_test.ts"] },
+  L16: {
+    tests: ["test/raft/rules_follower_commit_test.ts"],
+    mutants: [
+      "follower commits: the leader announces what its disk lacks",
+      "follower commits: the follower counts what its disk lacks",
+      "follower commits: an entry of another term counts",
+      "follower commits: any two nodes are a quorum",
+      "follower commits: during a change of voters",
+      "follower commits: a deposed leader's announcement is kept",
+      "follower commits: another incarnation counts",
+    ],
+  },
   R1: {
     tests: ["test/raft/rules_lease_test.ts", "test/raft/rules_reads_test.ts"],
     mutants: ["no no-op, read index at once"],
@@ -206,6 +218,16 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
       "read request confirms by the incoming half",
       "read request confirms with a removed leader",
       "read request confirms before the first commit",
+    ],
+  },
+  R10: {
+    tests: ["test/raft/rules_follower_commit_test.ts"],
+    mutants: [
+      "follower commits: a round reads the commit index",
+      "follower commits: a lease reads the commit index",
+      "follower commits: a follower reads the commit index",
+      "follower commits: a floor is set to the commit index",
+      "follower commits: a pending read index commits",
     ],
   },
   M1: {
@@ -379,6 +401,15 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   C5: {
     tests: [["test/long/sim/core_seeds_test.ts", "new seeds"]],
     mutants: ["memory sorts a failed condition as done"],
+  },
+  C6: {
+    tests: ["test/service/follower_response_test.ts"],
+    mutants: [
+      "follower commits: a place holds for any term",
+      "follower commits: the first result of the entry",
+      "follower commits: a write under an outdated policy is acknowledged",
+      "follower commits: an administrative change is acknowledged",
+    ],
   },
   K1: {
     tests: [

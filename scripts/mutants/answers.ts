@@ -9,13 +9,14 @@ export const answersMutants: readonly Mutant[] = [
   }),
   mutant("reads without a round", {
     file: "src/raft/heartbeats.ts",
-    find: "leader.reads.start({ round: leader.round, index: state.log.commitIndex, startedAt: state.now });",
-    replace: "leader.reads.start({ round: 0, index: state.log.commitIndex, startedAt: state.now });",
+    find: "leader.reads.start({ round: leader.round, index: readIndexOf(state, leader), startedAt: state.now });",
+    replace: "leader.reads.start({ round: 0, index: readIndexOf(state, leader), startedAt: state.now });",
   }),
   mutant("read round from before the read counted", {
     file: "src/raft/heartbeats.ts",
-    find: "leader.reads.start({ round: leader.round, index: state.log.commitIndex, startedAt: state.now });",
-    replace: "leader.reads.start({ round: leader.round - 1, index: state.log.commitIndex, startedAt: state.now });",
+    find: "leader.reads.start({ round: leader.round, index: readIndexOf(state, leader), startedAt: state.now });",
+    replace:
+      "leader.reads.start({ round: leader.round - 1, index: readIndexOf(state, leader), startedAt: state.now });",
   }),
   mutant("read answered before its index is applied", {
     file: "src/driver/read_queue.ts",

@@ -28,6 +28,7 @@ import { offlineMutants } from "./offline.ts";
 import { operatorMutants } from "./operator.ts";
 import { periodMutants } from "./periods.ts";
 import { queueMutants } from "./queues.ts";
+import { followerCommitMutants } from "./follower_commits.ts";
 import { readMutants } from "./reads.ts";
 import { regressionMutants } from "./regressions.ts";
 import { removalMutants } from "./removals.ts";
@@ -58,6 +59,7 @@ export const mutants: readonly Mutant[] = [
   ...diskMutants,
   ...answersMutants,
   ...readMutants,
+  ...followerCommitMutants,
   ...snapshotsMutants,
   ...repairMutants,
   ...forgettingMutants,

@@ -6,8 +6,8 @@ const file = "src/raft/read_index.ts";
 function quorumTest(replace: string): Edit {
   return {
     file,
-    find: "quorumValue(state.membership, (id) => (id === state.id || id === sender ? 1 : 0)) === 1",
-    replace,
+    find: "remembersVotes(progress, message) && isQuorumWith(state, from)",
+    replace: `remembersVotes(progress, message) && ((sender) => ${replace})(from)`,
   };
 }
 
@@ -48,7 +48,7 @@ export const readMutants: readonly Mutant[] = [
   {
     ...mutant("read index commits an entry of another term", {
       file,
-      find: "state.log.matches({ index: message.index, term: message.term })",
+      find: "state.log.matches({ index, term })",
       replace: "message.index <= state.log.lastIndex",
     }),
     scenario: {

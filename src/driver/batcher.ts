@@ -6,11 +6,12 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { PayloadFormat } from "./state_machine.ts";
 import type { WriteOutcome } from "./outcomes.ts";
-import type { WriteRequest } from "./requests.ts";
+import type { Forwarder, WriteRequest } from "./requests.ts";
 
 /** One client request inside a payload: the next `count` of its commands, and the callback for their results. */
 export interface BatchPart {
   readonly count: number;
+  readonly forwarder: Forwarder | undefined;
   readonly done: (outcome: WriteOutcome) => void;
 }
 

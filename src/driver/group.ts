@@ -26,6 +26,7 @@ import type { SnapshotMeta, SnapshotStore } from "../storage/mod.ts";
 import { membershipCodec } from "../wire/membership_codec.ts";
 import { Applier } from "./applier.ts";
 import { CatchUp } from "./catch_up.ts";
+import type { ForwardedWrites } from "./forwarded_writes.ts";
 import { GroupMetrics } from "./group_metrics.ts";
 import { idleHeartbeatMsOf, type ReplicaLimits } from "./limits.ts";
 import type { ReplicatedMachine, MachineContext, PayloadFormat } from "./state_machine.ts";
@@ -49,6 +50,8 @@ export interface GroupOptions {
   readonly limits: ReplicaLimits;
   /** The members of the cluster, of which the group may have only some; null while this node cannot know them. */
   readonly clusterNodes?: () => readonly number[] | null;
+  /** Whether all members can commit without the leader's count (rule L16). Default: false. */
+  readonly followersCommit?: () => boolean;
 }
 
 export interface GroupPorts<M extends ReplicatedMachine> {
@@ -135,6 +138,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
       now: ports.now,
       metrics: this.metrics,
       format: machine.format,
+      random,
       beforeWrite: (request) => machine.beforeWrite?.(request),
     });
     this.reads = new Reads(options.limits, {
@@ -189,6 +193,11 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
     else this.writes.admit(request, done);
   }
 
+  /** The writes that this node has forwarded to the leader. */
+  get forwarded(): ForwardedWrites {
+    return this.writes.forwarded;
+  }
+
   private rejection(): Rejection | null {
     const { view } = this.raft;
     if (this.stopping) return reject(view, "stopping");
@@ -228,6 +237,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
 
   /** Handles a message from a peer. */
   step(message: Message, now: Millis): void {
+    if (message.kind === "Placement") return this.forwarded.onPlacement(message, this.raft.view.log.handedOutIndex);
     this.catchUp.onMessage(message);
     this.raft.step(message.kind === "AppendEntries" ? truncateUnreadable(message, this.machine.format) : message, now);
     const { unreadable } = this.raft.view;

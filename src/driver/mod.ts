@@ -8,7 +8,7 @@
  * | dependencies and settings | `ports.ts`, `clock.ts`, `config.ts`, `limits.ts` |
  * | the event loop, with one disk write for all groups | `turns.ts`, `hosted_group.ts` |
  * | one group and its requests | `group.ts`, `requests.ts`, `outcomes.ts`, `rejections.ts` |
- * | writes | `writes.ts`, `admission.ts`, `batcher.ts`, `waiters.ts`, `applier.ts` |
+ * | writes | `writes.ts`, `admission.ts`, `batcher.ts`, `waiters.ts`, `forwarded_writes.ts`, `applier.ts` |
  * | reads | `reads.ts`, `read_queue.ts` |
  * | membership and leadership transfer | `membership_changes.ts`, `membership.ts`, `voter_check.ts`, `transfers.ts` |
  * | snapshots | `snapshotter.ts`, `snapshot_readers.ts`, `snapshot_slots.ts`, `rescue_snapshot.ts` |
@@ -19,6 +19,7 @@
 export type { CatchUpState } from "./catch_up.ts";
 export type { Clock } from "./clock.ts";
 export type { ReplicaConfig } from "./config.ts";
+export type { ForwardedWrites } from "./forwarded_writes.ts";
 export { Group } from "./group.ts";
 export { type GroupMetrics, type PeerLoad, peerLoads } from "./group_metrics.ts";
 export { HostedGroup } from "./hosted_group.ts";

@@ -1,6 +1,7 @@
 /** The requests that a group accepts. */
 import type { ProaError } from "../lib/errors.ts";
 import type { Steps } from "../lib/steps.ts";
+import type { NodeId } from "../raft/mod.ts";
 import type { WriteOutcome } from "./outcomes.ts";
 
 /**
@@ -22,6 +23,13 @@ export interface WriteRequest {
   readonly check?: WriteCheck | null;
   /** For the machine, which may record it before the commands. Absent if they change nothing that has an author. */
   readonly author?: string | undefined;
+  /** Set if the follower that has forwarded the write may respond to it without the leader (rule C6). */
+  readonly forwarder?: Forwarder | undefined;
+}
+
+export interface Forwarder {
+  readonly node: NodeId;
+  readonly ticket: number;
 }
 
 /**

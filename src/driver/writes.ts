@@ -2,10 +2,12 @@
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
+import type { Random } from "../lib/random.ts";
 import { runToEnd } from "../lib/steps.ts";
 import type { Entry, EntryId, Index, Millis, Raft } from "../raft/mod.ts";
 import { WriteAdmission } from "./admission.ts";
 import { Batcher, type BatchPart } from "./batcher.ts";
+import { ForwardedWrites, placementsOf } from "./forwarded_writes.ts";
 import type { GroupMetrics } from "./group_metrics.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import type { PayloadFormat } from "./state_machine.ts";
@@ -30,6 +32,7 @@ export class Writes {
   );
   private readonly batcher: Batcher;
   private readonly waiters: Waiters;
+  readonly forwarded: ForwardedWrites;
   private readonly results = new ByteWriter(4096);
 
   constructor(
@@ -39,12 +42,14 @@ export class Writes {
       readonly now: () => Millis;
       readonly metrics: GroupMetrics;
       readonly format: PayloadFormat;
+      readonly random: Random;
       readonly beforeWrite: (request: WriteRequest) => void;
     },
   ) {
     this.admission = new WriteAdmission(limits);
     this.batcher = new Batcher(limits.payloadBytesMax, ports.format);
     this.waiters = new Waiters(ports.format);
+    this.forwarded = new ForwardedWrites(ports);
   }
 
   /** Queues a client's commands, or rejects them immediately if the queue is full. */
@@ -65,6 +70,7 @@ export class Writes {
     admission.acquire(size);
     const part: BatchPart = {
       count,
+      forwarder: request.forwarder,
       done: (outcome) => {
         if (outcome.kind === "applied") admission.releaseApplied(size, { admittedAt, now: now() });
         else {
@@ -98,7 +104,7 @@ export class Writes {
 
   /** Queues the leader's own commands, bypassing admission control. */
   add(request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
-    this.enqueue(request, { count: request.count, done });
+    this.enqueue(request, { count: request.count, forwarder: undefined, done });
   }
 
   private enqueue(request: WriteRequest, part: BatchPart): void {
@@ -126,6 +132,7 @@ export class Writes {
       }
       this.batcher.drop();
       this.waiters.add(proposal.id, batch.parts);
+      for (const [to, placement] of placementsOf(proposal.id.index, batch.parts)) this.raft.place(to, placement.peek());
       this.ports.metrics.onProposed(proposal.id.index, this.ports.now());
     }
   }
@@ -142,11 +149,12 @@ export class Writes {
   /** The buffer for the results of `entry`; null if no client is waiting. Called before the entry begins. */
   resultsFor(entry: Entry): ByteWriter | null {
     this.results.reset();
-    return this.waiters.expects(entry) ? this.results : null;
+    return this.waiters.expects(entry) || this.forwarded.expects(entry) ? this.results : null;
   }
 
   onApplied(entry: Entry): void {
     this.waiters.onApplied(entry, this.results.peek(), this.raft.view.leader);
+    this.forwarded.onApplied(entry, this.results.peek());
     this.results.shrink();
   }
 

@@ -67,7 +67,7 @@ export class Causes {
     return reason === "later-term" ? [this.first(`votes-asked ${from ?? 0} ${term}`)] : [];
   }
 
-  /** A leader commits what others have stored; a follower learns it from the leader. */
+  /** A node commits what a quorum has stored, or learns it from the leader. */
   private ofCommit(
     { last: index, entryTerm, storedBy }: FactsOf<"committed">,
     { node, term }: { readonly node: number; readonly term: number },

@@ -56,10 +56,10 @@ export const logKinds = {
       `truncates its uncommitted ${entriesText(range)} (term ${entryTerm}) after a conflict with ` + `leader ${leader}`,
   }),
   committed: kind({
-    description: "a leader commits entries that a majority has stored, or a follower learns of the commit",
+    description: "a node commits entries that a majority has stored, or a follower learns of the commit",
     facts: {
       ...range,
-      storedBy: integers("the voters that have them on disk; none on a follower, which only learns it"),
+      storedBy: integers("the voters that have them on disk; none on a follower that only learns it"),
       voters: integer("the number of voters"),
     },
     text: ({ storedBy, voters, entryTerm: _, ...range }) =>

@@ -74,18 +74,26 @@ export function matchIndexOf(leader: Leader, id: NodeId): Index {
   return leader.progress.get(id)?.matchIndex ?? 0;
 }
 
+/** Whether this node and `other` are a quorum of the active configuration. */
+export function isQuorumWith(state: Readonly<RaftState>, other: NodeId): boolean {
+  return quorumValue(state.membership, (id) => (id === state.id || id === other ? 1 : 0)) === 1;
+}
+
 /** A leader does not know the true commit index until an entry of its own term is committed (rule R1). */
 export function committedInTerm(state: RaftState): boolean {
   return state.log.termAt(state.log.commitIndex) === state.term;
 }
 
-/** Raises the commit index of a follower. A snapshot that the log has caught up with is dropped, except in a repair. */
-export function commitUpTo(state: RaftState, index: number): void {
+/**
+ * Raises the commit index of a follower. `storedBy` are the copies that it has counted, if any. A snapshot that the log has
+ * caught up with is dropped, except in a repair.
+ */
+export function commitUpTo(state: RaftState, index: number, storedBy: readonly NodeId[] = []): void {
   const { log, role } = state;
   if (index > log.commitIndex) {
     const first = log.commitIndex + 1;
     log.commitTo(index);
-    emitCommitted(state, first, []);
+    emitCommitted(state, first, storedBy);
   }
   if (state.needsRepair) return;
   if (role.kind === "follower" && role.receiving !== null && role.receiving.snapshot.index <= log.commitIndex)

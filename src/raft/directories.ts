@@ -47,6 +47,8 @@ function isLeaderMessage({ kind }: Message): boolean {
     case "InstallSnapshot":
     case "Heartbeat":
     case "ReadIndexResponse":
+    case "LeaderStored":
+    case "Placement":
     case "TimeoutNow":
     case "Removed":
       return true;

@@ -1,5 +1,6 @@
 /** Heartbeat rounds, by which a leader maintains its leadership and checks its quorum (§5.2, thesis §6.2). */
 import { committedInTerm } from "./commitment.ts";
+import { readIndexOf } from "./follower_commit.ts";
 import type { Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 import { confirmReads } from "./read_index.ts";
@@ -23,7 +24,7 @@ export function startRound(state: RaftState, leader: Leader): void {
     leader.pastLastIndex = { earlier: later, later: state.log.lastIndex, laterAt: state.now };
   }
   if (leader.reads.hasWaiting && committedInTerm(state))
-    leader.reads.start({ round: leader.round, index: state.log.commitIndex, startedAt: state.now });
+    leader.reads.start({ round: leader.round, index: readIndexOf(state, leader), startedAt: state.now });
   const quiescent = mayQuiesce(state, leader);
   leader.quiesceRound = quiescent ? leader.round : 0;
   for (const [to, progress] of leader.progress) {

@@ -1,4 +1,5 @@
 /** The leader's work on each tick and after each loop iteration, including stepping down (§5.2, thesis §6.2). */
+import { announceStored } from "./follower_commit.ts";
 import { hasQuorumContact, quorumContactAt, startRound, wakeLearners } from "./heartbeats.ts";
 import { sendTimeoutNow, transferFromRemoved } from "./leadership_transfer.ts";
 import { maybeBind, maybeEndChange } from "./membership_change.ts";
@@ -48,6 +49,7 @@ export function leaderDeadline(state: RaftState, leader: Leader): Millis {
   return Math.min(
     leader.heartbeatDeadline,
     leader.commitNotificationAt > state.now ? leader.commitNotificationAt : Infinity,
+    leader.announceAt,
     readsDeadline(state, leader),
     leader.transfer?.deadline ?? Infinity,
   );
@@ -59,5 +61,6 @@ export function flushLeader(state: RaftState, leader: Leader): void {
   maybeBind(state, leader);
   if (state.now >= readsDeadline(state, leader)) startRound(state, leader);
   for (const [to, progress] of leader.progress) replicateTo(state, leader, { to, progress });
+  announceStored(state, leader);
   sendTimeoutNow(state, leader);
 }

@@ -37,12 +37,16 @@ export class Lease {
 
   /** Records a round that is about to be sent. Returns the lease duration for its heartbeats; 0 for no lease. */
   onRound(round: Round, options: RaftOptions): Millis {
-    const { heartbeatMs, leaseIdleMs = Infinity } = options;
-    const durationMs = round.startedAt - this.usedAt > leaseIdleMs ? 0 : leaseMs(options);
+    const durationMs = this.isWanted(round.startedAt, options) ? leaseMs(options) : 0;
     // An acknowledgement covers all earlier rounds, so a round without a lease must cancel them.
     while (this.rounds.length > 0 && this.rounds.at(0).startedAt + durationMs <= round.startedAt) this.rounds.shift();
-    if (durationMs > 0) this.record(round, heartbeatMs);
+    if (durationMs > 0) this.record(round, options.heartbeatMs);
     return durationMs;
+  }
+
+  /** Whether clients use lease reads. */
+  isWanted(now: Millis, { leaseIdleMs = Infinity }: RaftOptions): boolean {
+    return now - this.usedAt <= leaseIdleMs;
   }
 
   /** A lease read arrived: the following rounds request a lease. */

@@ -163,6 +163,26 @@ export interface ReadIndexResponse extends Envelope {
   readonly lease: boolean;
   /** Echoed. Such a response answers no other request. */
   readonly forFloor?: boolean;
+  /** Set if the leader does not know yet whether `index` is committed (rule R10). Only at feature level 10 and above. */
+  readonly isPending?: boolean;
+}
+
+/**
+ * The leader's disk has its log up to `index`, and the leader and the receiver are a quorum for those entries (rule L16).
+ * Only at feature level 10 and above.
+ */
+export interface LeaderStored extends Envelope {
+  readonly kind: "LeaderStored";
+  readonly index: Index;
+  /** The incarnation and the directory of the receiver that the leader counts. */
+  readonly boot: number;
+  readonly counted: DirectoryNumber;
+}
+
+/** Tells a follower where its forwarded writes are in an entry of this term. The receiving core ignores it. */
+export interface Placement extends Envelope {
+  readonly kind: "Placement";
+  readonly payload: Uint8Array;
 }
 
 /** Tells the receiver to campaign at once; valid only from the leader of exactly this term (thesis §3.10, rule T2). */
@@ -248,6 +268,8 @@ export type Message =
   | HeartbeatResponse
   | ReadIndex
   | ReadIndexResponse
+  | LeaderStored
+  | Placement
   | TimeoutNow
   | Removed
   | DirectoryRefused

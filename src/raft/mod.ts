@@ -17,7 +17,7 @@
  * | heartbeats and the quorum check; idle groups | `heartbeats.ts`, `quiescence.ts` |
  * | log replication (§5.3): proposal, sender, receiver | `proposals.ts`, `replication.ts`, `append_entries.ts` |
  * | follower progress: nextIndex, matchIndex, appends in flight | `progress.ts`, `inflights.ts` |
- * | commitment (§5.4.2) | `commitment.ts`, `quorum.ts` |
+ * | commitment (§5.4.2) | `commitment.ts`, `follower_commit.ts`, `quorum.ts` |
  * | the log: its tail in memory, truncation, terms | `log.ts`, `term_runs.ts`, `log_order.ts` |
  * | log compaction (§7) | `log_compaction.ts` |
  * | snapshot transfer (§7): the sender, the receiver | `send_snapshot.ts`, `chunk_window.ts`, `install_snapshot.ts` |
@@ -38,13 +38,14 @@
  * - **Replication** probes one append at a time until the logs are known to agree, then streams within a window.
  *   Responses report the state of the log, so loss, duplication and reordering are harmless. Rejections carry a hint
  *   that skips whole terms.
- * - **Commitment** counts durable copies of an entry of the leader's own term; each term begins with an empty one.
+ * - **Commitment** counts durable copies of an entry of the leader's own term; each term begins with an empty one. A
+ *   follower counts too, if it is a quorum with the leader.
  * - **Snapshots** are taken by the driver; the log then drops what they cover, and storage records both in one write. A
  *   follower whose next entry is compacted receives a snapshot in chunks. If its log already matches the snapshot, only
  *   the commit index moves; otherwise the whole log is replaced. A transfer ends as soon as the follower can continue
  *   from the log, for any reason.
- * - **Reads** record the commit index and wait for a round of heartbeats that starts afterwards. A follower asks the
- *   leader for such an index. Reads that allow it are served without a round while the leader holds a lease.
+ * - **Reads** record the last index that any node may have committed, and wait for a round of heartbeats that starts
+ *   afterwards. A follower asks the leader for such an index. Reads that allow it are served without a round while the leader holds a lease.
  * - **Transfer** stops proposals, catches the target up and tells it to campaign.
  * - **Membership** is an entry like any other, in effect once it is appended. Voter changes use joint consensus: the
  *   leader commits the joint configuration and then, automatically, the final one. Voters start as learners. Removed
@@ -81,6 +82,7 @@ export type { RaftState } from "./state.ts";
 export { checkState, checkStep, summarizeState, type StateSummary } from "./invariants.ts";
 export { awaitedVoters, partnerOf, unknownFloor } from "./commit_floor.ts";
 export { epochAt, epochOf, nextEpoch } from "../lib/epoch.ts";
+export { isQuorumWith } from "./commitment.ts";
 export { emptyLogEnd } from "./log_comparison.ts";
 export { isUpToDate } from "./log_order.ts";
 export { majority } from "./quorum.ts";

@@ -26,6 +26,8 @@ export interface RaftOptions extends AdaptiveTimeoutOptions {
    * entry.
    */
   readonly commitNotificationMs: Millis;
+  /** Whether all members can commit without the leader's count (rule L16). Once true, it stays true. Default: false. */
+  readonly followersCommit?: () => boolean;
   /** How long reads wait for an earlier read's round to complete before they start another round. */
   readonly readRoundMs: Millis;
   /** The maximum ratio between the clock rates of any two nodes. Only leases depend on it (rule R4). */

@@ -36,6 +36,10 @@ export class Progress {
   repairIndex: Index = 0;
   /** The commit index that was last sent to the follower. */
   commitIndexSent: Index = 0;
+  /** The last entry that the leader has announced to this incarnation as stored (rule L16). */
+  announcedIndex: Index = 0;
+  /** The last entry with a write that the follower has forwarded. */
+  awaitedIndex: Index = 0;
   /** Echoed by the follower. Responses from other sessions are ignored (rule L11). */
   session: number;
   /** The follower's data directory; 0 until it has responded to or voted for this leader (rule P13). */
@@ -205,6 +209,7 @@ export class Progress {
     this.session = restarted.session;
     this.matchIndex = 0;
     this.commitIndexSent = 0;
+    this.announcedIndex = 0;
     this.cannotRead = false;
     this.hasReportedHealth = false;
     this.endRepair();

@@ -17,6 +17,7 @@ import { committedInTerm, maybeCommit } from "./commitment.ts";
 import { isDirectoryRejected, recordRejection, rejectWrongDirectory } from "./directories.ts";
 import { onVoteDurable, stepCandidate, stepPreCandidate, tickCandidate } from "./election.ts";
 import { onLeaderDown, stepFollower, tickFollower } from "./follower.ts";
+import { commitShared, mayCount, stepLeaderStored } from "./follower_commit.ts";
 import { canInstall, install, rejectInstall } from "./install_snapshot.ts";
 import { flushLeader, leaderDeadline, tickLeader } from "./leader.ts";
 import { startTransfer, stepTimeoutNow } from "./leadership_transfer.ts";
@@ -35,7 +36,7 @@ import type { MembershipTarget } from "./membership.ts";
 import { type Message, isFromLeader } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
 import { propose } from "./proposals.ts";
-import { forwardReads, read, stepReadIndex, stepReadIndexResponse } from "./read_index.ts";
+import { forwardReads, read, resolvePendingReads, stepReadIndex, stepReadIndexResponse } from "./read_index.ts";
 import type {
   MembershipPlan,
   MembershipProposal,
@@ -214,6 +215,9 @@ export class Raft {
         if (message.forFloor === true) onLeaderConfirmed(state, message);
         else if (role.kind === "follower") stepReadIndexResponse(state, role, message);
         return;
+      case "LeaderStored":
+        if (role.kind === "follower") stepLeaderStored(state, role, message);
+        return;
       case "TimeoutNow":
         if (role.kind === "follower") stepTimeoutNow(state, role, message);
         return;
@@ -223,6 +227,7 @@ export class Raft {
       case "LogEnd":
         return; // handled in any term
       case "Copy":
+      case "Placement":
       case "Propose":
       case "HealthReport":
       case "Pulse":
@@ -288,6 +293,20 @@ export class Raft {
     if (state.role.kind !== "leader") return { ok: false, reason: "notLeader", leader: state.leader };
     wake(state);
     return propose(state, state.role, payload);
+  }
+
+  /**
+   * A client of node `to` waits for the entry that was just proposed. If that node can commit the entry itself, it gets
+   * `payload` ahead of the entry, and learns at once when this disk has the entry (rule L16).
+   */
+  place(to: NodeId, payload: Uint8Array): void {
+    const { state } = this;
+    const { role } = state;
+    if (role.kind !== "leader") return;
+    const progress = role.progress.get(to);
+    if (progress === undefined || !mayCount(state, role, { to, progress })) return;
+    progress.awaitedIndex = state.log.lastIndex;
+    state.send({ kind: "Placement", ...state.envelope(to), payload });
   }
 
   /**
@@ -389,6 +408,7 @@ export class Raft {
     state.log.persisted(seq);
     emitStored(state, stableIndex);
     if (state.role.kind === "leader") maybeCommit(state, state.role);
+    else if (state.role.kind === "follower") commitShared(state, state.role);
     else if (state.role.kind === "candidate" && state.hardStateDurable) onVoteDurable(state, state.role);
   }
 
@@ -457,6 +477,7 @@ export class Raft {
     const { state } = this;
     if (state.role.kind === "leader") flushLeader(state, state.role);
     else if (state.role.kind === "follower") forwardReads(state, state.role);
+    resolvePendingReads(state);
     const persist = this.takePersist();
     const { messages, reads, chunkRequests, chunks } = state;
     const { entries: committed, isCopy: committedIsCopy } = state.log.takeCommitted(

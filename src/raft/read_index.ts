@@ -1,17 +1,18 @@
 /**
- * Linearizable reads without the log (thesis §6.4). The leader records its commit index and confirms its leadership by
+ * Linearizable reads without the log (thesis §6.4). The leader records a read index and confirms its leadership by
  * a heartbeat round or by its lease. Followers request such an index from the leader, and a voter's request is itself
  * a confirmation.
  */
 import { assert, unreachable } from "../lib/assert.ts";
-import { commitUpTo, committedInTerm } from "./commitment.ts";
+import { commitUpTo, committedInTerm, isQuorumWith } from "./commitment.ts";
+import { announce, mayCount, readIndexOf } from "./follower_commit.ts";
 import type { ReadIndex, ReadIndexResponse } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 import type { Reader } from "./read_rounds.ts";
 import type { Follower, Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
-import type { Index, Millis, NodeId } from "./types.ts";
+import type { Index, Millis } from "./types.ts";
 
 /**
  * Handles a local or a follower's read: immediately if its request has confirmed the leader (rule R9) or the lease
@@ -25,12 +26,12 @@ export function read(
   state.busyAt = state.now;
   if (lease) leader.lease.onUsed(state.now);
   if (isConfirmed && committedInTerm(state)) {
-    respondToRead(state, leader, { reader, index: state.log.commitIndex, lease: false });
+    respondToRead(state, leader, { reader, index: readIndexOf(state, leader), lease: false });
     return;
   }
   const isLeased =
     lease && committedInTerm(state) && leader.lease.holds(state.now, ackedRound(state, leader), state.options);
-  if (isLeased) respondToRead(state, leader, { reader, index: state.log.commitIndex, lease });
+  if (isLeased) respondToRead(state, leader, { reader, index: readIndexOf(state, leader), lease });
   else leader.reads.add(reader);
 }
 
@@ -39,8 +40,10 @@ function respondToRead(
   leader: Leader,
   { reader, ...response }: { readonly reader: Reader; readonly index: Index; readonly lease: boolean },
 ): void {
+  const { index } = response;
+  const isPending = index > state.log.commitIndex;
   if (reader.kind === "local") {
-    state.reads.push({ token: reader.token, index: response.index });
+    (isPending ? state.pendingReads : state.reads).push({ token: reader.token, index });
     return;
   }
   const { from, request, boot, forFloor } = reader;
@@ -52,7 +55,19 @@ function respondToRead(
     boot,
     ...response,
     ...(forFloor && { forFloor }),
+    ...(isPending && { isPending }),
   });
+  const progress = isPending ? leader.progress.get(from) : undefined;
+  if (progress !== undefined && mayCount(state, leader, { to: from, progress }))
+    announce(state, leader, { to: from, progress, index });
+}
+
+/** Resolves the reads whose index has been committed meanwhile (rule R10). */
+export function resolvePendingReads(state: RaftState): void {
+  const { pendingReads, log } = state;
+  if (pendingReads.length === 0) return;
+  state.pendingReads = [];
+  for (const read of pendingReads) (read.index > log.commitIndex ? state.pendingReads : state.reads).push(read);
 }
 
 /**
@@ -82,6 +97,10 @@ function ackedRound(state: RaftState, leader: Leader): number {
 /**
  * Handles a follower's or learner's read. Ignores non-members, which would never receive the entries up to the index
  * (rule M11).
+ *
+ * The request may confirm this leader (rule R9). The sender was in our term after its reads began, and we still are, so
+ * neither had voted in a later term by then. If the two are a quorum, no later leader existed when the reads began. A
+ * late or repeated request is as good, because it covers only reads that began before its first copy.
  */
 export function stepReadIndex(state: RaftState, leader: Leader, message: ReadIndex): void {
   const progress = leader.progress.get(message.from);
@@ -89,15 +108,6 @@ export function stepReadIndex(state: RaftState, leader: Leader, message: ReadInd
   const { from, request, boot, lease, forFloor = false } = message;
   const isConfirmed = !forFloor && remembersVotes(progress, message) && isQuorumWith(state, from);
   read(state, leader, { reader: { kind: "remote", from, request, boot, forFloor }, lease, isConfirmed });
-}
-
-/**
- * Whether a request from `sender` confirms this leader (rule R9). The sender was in our term after its reads began, and
- * we still are, so neither had voted in a later term by then. If the two are a quorum, no later leader existed when the
- * reads began. A late or repeated request is as good, because it covers only reads that began before its first copy.
- */
-function isQuorumWith(state: RaftState, sender: NodeId): boolean {
-  return quorumValue(state.membership, (id) => (id === state.id || id === sender ? 1 : 0)) === 1;
 }
 
 /** A node on another or an older directory may have forgotten a vote. Its heartbeat responses do not count either. */
@@ -136,20 +146,23 @@ export function sendReadIndex(state: RaftState, follower: Follower, { lease }: {
  */
 export function stepReadIndexResponse(state: RaftState, follower: Follower, message: ReadIndexResponse): void {
   if (message.boot !== state.boot || follower.leader !== message.from || message.request > state.readRequest) return;
-  // The index is committed, and an entry of the leader's term proves that our log matches up to it (rule L3). The
-  // leader's commit notification may be lost, or wait behind a full window.
-  if (state.log.matches({ index: message.index, term: message.term })) commitUpTo(state, message.index);
+  const { index, term, isPending = false } = message;
+  // An entry of the leader's term proves that our log matches up to the index (rule L3). The leader's commit notification
+  // may be lost, or wait behind a full window.
+  if (!isPending && state.log.matches({ index, term })) commitUpTo(state, index);
   for (const [request, { tokens, lease }] of follower.readsInFlight) {
     if (request > message.request) return;
     if (message.lease && !lease) continue; // these reads do not allow a lease
     follower.readsInFlight.delete(request);
-    for (const token of tokens) state.reads.push({ token, index: message.index });
+    for (const token of tokens) (isPending ? state.pendingReads : state.reads).push({ token, index });
   }
 }
 
 /** Fails all pending reads because leadership changed. The caller must retry them (rules R2 and R3). */
 export function failReads(state: RaftState): void {
   for (const token of takeWaitingReads(state)) state.reads.push({ token, index: null });
+  // The next leader's log may never reach their index.
+  for (const { token } of state.pendingReads.splice(0)) state.reads.push({ token, index: null });
 }
 
 function takeWaitingReads(state: RaftState): readonly number[] {

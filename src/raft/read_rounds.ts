@@ -1,5 +1,5 @@
 /**
- * Linearizable reads without the log (thesis §6.4): record the commit index, confirm leadership by a heartbeat round
+ * Linearizable reads without the log (thesis §6.4): record a read index, confirm leadership by a heartbeat round
  * that starts afterwards, then respond once that index is applied.
  */
 import { RingQueue } from "../lib/ring_queue.ts";

@@ -47,6 +47,9 @@ export function replicateTo(
     sendAppend(state, { to, progress, entries });
   }
   if (progress.paused) return;
+  // The follower has committed these entries itself (rule L16).
+  if (Math.min(progress.announcedIndex, progress.matchIndex) >= state.log.commitIndex)
+    progress.commitIndexSent = state.log.commitIndex;
   const isNotificationDue =
     progress.commitIndexSent < state.log.commitIndex && state.now >= leader.commitNotificationAt;
   if (progress.state === "probe" || isNotificationDue) {

@@ -19,6 +19,8 @@ export interface Follower {
   readsSentAt: Millis;
   /** The snapshot being received. The node does not campaign meanwhile (rule E8). */
   receiving: IncomingSnapshot | null;
+  /** The last entry that the leader of this term has announced as stored (rule L16). */
+  leaderStoredIndex: Index;
 }
 
 /** A snapshot that is being received and is not yet installed. */
@@ -49,6 +51,7 @@ export function newFollower(): Follower {
     readsInFlight: new Map(),
     readsSentAt: 0,
     receiving: null,
+    leaderStoredIndex: 0,
   };
 }
 
@@ -91,6 +94,10 @@ export interface Leader {
   quiesceRound: number;
   /** From this time on, the commit index is sent to followers even if there are no entries to send. */
   commitNotificationAt: Millis;
+  /** The last entry that this leader has announced as stored to any follower (rule L16). Never decreases. */
+  announcedIndex: Index;
+  /** When the stored entries are announced unless they are committed first; Infinity if none waits. */
+  announceAt: Millis;
   readonly reads: ReadRounds;
   readonly lease: Lease;
   /** The counter for follower session numbers (rule L11). */

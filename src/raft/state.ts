@@ -61,6 +61,8 @@ export class RaftState {
   heldMessages: Message[] = [];
   /** Resolved reads not yet handed out. */
   reads: ReadState[] = [];
+  /** Confirmed reads whose index is not known to be committed yet (rule R10). */
+  pendingReads: { readonly token: number; readonly index: Index }[] = [];
   /** Chunks to read and send, and chunks to store, not yet handed out. */
   chunkRequests: ChunkRequest[] = [];
   chunks: InstallSnapshot[] = [];
@@ -376,6 +378,8 @@ export class RaftState {
       case "Heartbeat":
       case "ReadIndex":
       case "ReadIndexResponse":
+      case "LeaderStored":
+      case "Placement":
       case "TimeoutNow":
       case "Removed":
       case "DirectoryRefused":

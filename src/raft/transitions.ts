@@ -113,6 +113,8 @@ export function becomeLeader(state: RaftState): void {
     heartbeatDeadline: state.now + state.options.heartbeatMs,
     quiesceRound: 0,
     commitNotificationAt: state.now,
+    announcedIndex: 0,
+    announceAt: Infinity,
     reads: new ReadRounds(),
     lease: new Lease(),
     sessions: 0,

@@ -9,6 +9,7 @@ import {
   authorOfUser,
   checkEntrySize,
   type CommandCursor,
+  commandTable,
   decodeLease,
   decodeRules,
   noAuthor,
@@ -82,15 +83,20 @@ export class Proposer {
       throw error;
     }
     const commands = guarded?.commands ?? body;
-    const { changesKeys, changesPolicy } = effectsOf(body);
+    const { changesKeys, changesPolicy, isAdministrative } = effectsOf(body);
     const revokes = group === groupZero && changesPolicy && mayRevoke(body, rules);
     const revokesCertificate = revokes && someCommand(body, endsCertificates);
     // The renewals of many users would otherwise fill the log with authors.
     const author = changesKeys ? authorOf(request, rules) : undefined;
+    // Only the leader delays a revocation and redacts the denial of a lease, and it relies on having applied every
+    // administrative change that was acknowledged. With authentication on, only a node can claim to be a forwarder.
+    const needsLeader =
+      isAdministrative || commands !== body || (rules.enabled && request.caller?.isForwarded !== true);
+    const forwarder = needsLeader ? undefined : request.forwarder;
     const end = guarded?.begin();
     node.write(
       group,
-      { commands, count, owned: inFrame === true && commands === body, stamp: rules.stamp, check, author },
+      { commands, count, owned: inFrame === true && commands === body, stamp: rules.stamp, check, author, forwarder },
       (outcome) => {
         end?.();
         if (revokesCertificate || (revokes && access.rules.enabled)) this.acknowledgeRevocation(outcome, done);
@@ -110,12 +116,13 @@ export class Proposer {
 }
 
 /** What `commands` may change. Every write passes here, so the commands are read only once. */
-function effectsOf(commands: Uint8Array): { readonly changesKeys: boolean; readonly changesPolicy: boolean } {
-  const effects = { changesKeys: areSingleKeyCommands(commands), changesPolicy: false };
+function effectsOf(commands: Uint8Array): Record<"changesKeys" | "changesPolicy" | "isAdministrative", boolean> {
+  const effects = { changesKeys: areSingleKeyCommands(commands), changesPolicy: false, isAdministrative: false };
   if (effects.changesKeys) return effects;
   someCommand(commands, (command) => {
     effects.changesKeys ||= mayChangeKeys(command);
     effects.changesPolicy ||= command.kind === "rules";
+    effects.isAdministrative ||= command.kind !== "lease" && commandTable[command.kind].sender !== "keyUser";
     return effects.changesKeys && effects.changesPolicy;
   });
   return effects;
@@ -175,7 +182,10 @@ function writeCheck({ node, group }: ServedGroup, { body, count }: ServiceReques
       const dependsOnBacklog = backlogBytes > 0 && (yield* node.scanCost(group, commands, 0)) <= scanCostMax;
       return dependsOnBacklog ? "later" : scanCostError();
     }
-    return isNearQuota ? yield* quotaError({ node, group }, commands) : null;
+    const error = isNearQuota ? yield* quotaError({ node, group }, commands) : null;
+    // A follower may have acknowledged a deletion in the backlog.
+    const mayHaveRoom = backlogBytes > 0 && node.announcedIndex(group) > node.view(group).appliedIndex;
+    return error !== null && mayHaveRoom ? "later" : error;
   };
 }
 

@@ -92,8 +92,7 @@ export function frameStartBytesBound(message: Message): number {
 
 /** The payloads that must follow the output of {@link writeFrameStart}, in order. */
 export function payloadsOf(message: Message): readonly Uint8Array[] {
-  if (message.kind === "HealthReport" || message.kind === "Propose" || message.kind === "Copy")
-    return [message.payload];
+  if ("payload" in message) return [message.payload];
   if (message.kind === "InstallSnapshot") return [encodeMembership(message.membership), message.chunk];
   return entriesOf(message).map((entry) => entry.payload);
 }

@@ -53,8 +53,8 @@ const integerOrNull: Part<number | null> = {
   read: (fields) => (fields.flag() ? fields.integer() : null),
 };
 
-/** This last field is sent only in groups that can quiesce, because builds from before such groups do not know it. */
-const quiescent: Part<boolean | undefined> = {
+/** A last field that is omitted when it is false, so that a build without it reads every message that it may get. */
+const lastFlag: Part<boolean | undefined> = {
   write: (fields, value) => value === true && fields.push(true),
   read(fields) {
     if (!fields.hasMore) return undefined;
@@ -109,6 +109,7 @@ const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { k
       boot: integer,
       index: integer,
       lease: flag,
+      isPending: lastFlag,
     }),
   ),
   TimeoutNow: withParts(11, {}),
@@ -122,6 +123,8 @@ const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { k
   Copy: withPayload(19),
   RequestLogEnd: withParts(20, { invites: flag }),
   LogEnd: withParts(21, { lastLog: entryId }),
+  LeaderStored: withParts(22, { index: integer, boot: integer, counted: integer }),
+  Placement: withPayload(23),
 };
 
 const kindByNumber: MessageKind[] = [];
@@ -233,7 +236,7 @@ function readAppendEntries(envelope: Envelope, fields: FieldReader, bytes: Entry
 function writeHeartbeat(fields: Field[], message: Heartbeat): void {
   const { commitIndex, round, session, leaseMs } = message;
   fields.push(commitIndex, round, (leaseMs + 1) * sessionRange + session);
-  quiescent.write(fields, message.quiescent);
+  lastFlag.write(fields, message.quiescent);
 }
 
 function readHeartbeat(envelope: Envelope, fields: FieldReader): Heartbeat {
@@ -246,7 +249,7 @@ function readHeartbeat(envelope: Envelope, fields: FieldReader): Heartbeat {
     round,
     session: packed % sessionRange,
     leaseMs: Math.floor(packed / sessionRange) - 1,
-    ...(quiescent.read(fields) === true && { quiescent: true }),
+    ...(lastFlag.read(fields) === true && { quiescent: true }),
   };
 }
 
@@ -254,7 +257,7 @@ function readHeartbeat(envelope: Envelope, fields: FieldReader): Heartbeat {
 function writeHeartbeatResponse(fields: Field[], message: HeartbeatResponse): void {
   fields.push(message.round, message.session, message.boot);
   if (message.needsRepair === true) fields.push(false, true);
-  else quiescent.write(fields, message.quiescent);
+  else lastFlag.write(fields, message.quiescent);
 }
 
 function readHeartbeatResponse(envelope: Envelope, fields: FieldReader): HeartbeatResponse {

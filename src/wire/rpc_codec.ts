@@ -2,8 +2,9 @@
  * The frames on the WebSocket `/rpc`: one request or response each, matched by a client-chosen id. The body directly
  * follows its header and is returned as a view, never copied.
  *
- *     request    u8 version, u8 kind (0x80: a proof follows, 0x40: large), u8 consistency, u8 hops, u32 requestId,
- *                u32 group, u32 timeoutMs, u32 count, [u16 length, proof] commands or queries
+ *     request    u8 version, u8 kind (0x80: a proof follows, 0x40: large, 0x20: a forwarder follows), u8 consistency,
+ *                u8 hops, u32 requestId, u32 group, u32 timeoutMs, u32 count, [u32 node, u53 ticket]
+ *                [u16 length, proof] commands or queries
  *     response   u8 version, u8 status, u16 0, u32 requestId, u32 leader, u53 term, u53 revision, u53 appliedIndex,
  *                results or answers; unless the status is ok, the error as JSON
  *     bundle     u8 version, u8 5, u16 0, u32 0, and for each request: u32 length, the request
@@ -43,6 +44,8 @@ export interface RpcRequestHeader {
   readonly proof?: string;
   /** Allows values and transactions as large as the etcd API can store. */
   readonly hasLargeValue?: boolean | undefined;
+  /** Set by a follower that can take the results of a write from its own replica. Only at feature level 10 and above. */
+  readonly forwarder?: { readonly node: number; readonly ticket: number } | undefined;
 }
 
 export interface RpcRequest extends RpcRequestHeader {
@@ -82,6 +85,7 @@ const bundleKind = 5;
 const bundleHeader = Uint8Array.of(rpcVersion, bundleKind, 0, 0, 0, 0, 0, 0);
 const flagDelegationToken = 0x80;
 const flagLargeValue = 0x40;
+const flagForwarder = 0x20;
 const utf8 = new TextEncoder();
 const utf8Decoder = new TextDecoder();
 /** The kinds of requests, by their number on the wire. */
@@ -99,16 +103,21 @@ export function writeRequestHeader(
   assert(header.kind !== "write" || header.consistency === "linearizable", "a write is always linearizable");
   assert(header.hops >= 0 && header.hops <= 0xff, "hops out of range");
   writer.u8(rpcVersion);
-  const { proof } = header;
+  const { proof, forwarder } = header;
   // A forwarded request has the higher limit without the flag.
   const large = header.hasLargeValue === true && header.hops === 0 ? flagLargeValue : 0;
-  writer.u8(requestKinds.indexOf(header.kind) | large | (proof === undefined ? 0 : flagDelegationToken));
+  const follows = (forwarder === undefined ? 0 : flagForwarder) | (proof === undefined ? 0 : flagDelegationToken);
+  writer.u8(requestKinds.indexOf(header.kind) | large | follows);
   writer.u8(consistencies.indexOf(header.consistency));
   writer.u8(header.hops);
   writer.u32(requestId);
   writer.u32(header.group);
   writer.u32(header.timeoutMs);
   writer.u32(header.count);
+  if (forwarder !== undefined) {
+    writer.u32(forwarder.node);
+    writer.u53(forwarder.ticket);
+  }
   if (proof === undefined) return;
   const bytes = utf8.encode(proof);
   writer.u16(bytes.length);
@@ -120,7 +129,7 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const reader = new ByteReader(frame);
   readVersion(reader);
   const first = reader.u8();
-  const kind = requestKinds[first & ~(flagDelegationToken | flagLargeValue)];
+  const kind = requestKinds[first & ~(flagDelegationToken | flagLargeValue | flagForwarder)];
   if (kind === undefined || kind === "") throw new CorruptError("a kind of request that is not known");
   const consistency = consistencies[reader.u8()];
   if (consistency === undefined) throw new CorruptError("a consistency that is not known");
@@ -130,9 +139,10 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const group = reader.u32();
   const timeoutMs = reader.u32();
   const count = reader.u32();
+  const forwarder = (first & flagForwarder) === 0 ? undefined : { node: reader.u32(), ticket: reader.u53() };
   const proof = (first & flagDelegationToken) === 0 ? null : utf8Decoder.decode(reader.bytes(reader.u16()));
   const body = reader.bytes(reader.remaining);
-  const plain = { kind, consistency, hops, requestId, group, timeoutMs, count, body, inFrame: true };
+  const plain = { kind, consistency, hops, requestId, group, timeoutMs, count, forwarder, body, inFrame: true };
   const request = (first & flagLargeValue) === 0 ? plain : { ...plain, hasLargeValue: true };
   return proof === null ? request : { ...request, proof };
 }

@@ -32,6 +32,8 @@ interface Options {
   readonly electionTimeoutMs?: number;
   /** Heartbeats are most of the cost of a long wait. */
   readonly heartbeatMs?: number;
+  /** The one-way delay between any two machines. Default: 2. */
+  readonly delayMs?: number;
   /** The time of a write to the disk. Default: 1. */
   readonly writeMs?: number;
   readonly limits?: Partial<ServiceLimits>;
@@ -73,8 +75,9 @@ export function inVirtualTime(...args: [Body] | [Options, Body]): Promise<void> 
 export async function beforeFirstElection(body: (cluster: VirtualCluster) => Promise<void>, options: Options = {}) {
   const plan = drawWholePlan(1, { nodes: options.nodes ?? 3, faults: [] });
   const { electionTimeoutMs = defaultLimits.electionTimeoutMs, heartbeatMs = defaultLimits.heartbeatMs } = options;
+  const { delayMs = 2, writeMs = 1 } = options;
   const limits = { ...defaultLimits, electionTimeoutMs, heartbeatMs };
-  const settings = { joiners: options.joiners ?? 0, limits, delayMs: 2, writeMs: options.writeMs ?? 1, turnMs: 0 };
+  const settings = { joiners: options.joiners ?? 0, limits, delayMs, writeMs, turnMs: 0 };
   const values = { limits: defaultSegmentLimits, cacheBytes: Infinity, loadMs: 1, loadWeight: 1, ...options.values };
   const world = new WholeCluster({ ...plan, ...settings, values }, null);
   world.sockets.sharesCuts = false;

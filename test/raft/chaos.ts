@@ -92,6 +92,7 @@ class ChaosRun {
         applyBytesMax: random.integer(1, 50),
         chunkBytesMax: random.integer(5, 200),
         inflightChunksMax: random.integer(1, 4),
+        ...(seed % 3 !== 0 && { followersCommit: () => true, leaseIdleMs: this.electionTimeoutMs / 2 }),
       },
       observe: (event) => {
         if (event.kind === "install") this.installs++;

@@ -77,19 +77,19 @@ export class Safety {
     assert(known.previousTerm === previousTerm, `entry ${name} follows two logs (I3)`);
   }
 
-  /** I7 where a leader commits; a follower only repeats what a leader decided (I4). `seen` was the commit index before. */
+  /** I7 where a node is the first to commit; any other only repeats that (I4). `seen` was the commit index before. */
   onCommit(state: Readonly<RaftState>, seen: Index, durableOf: (id: NodeId) => Durable): void {
     const { log } = state;
-    const leads = state.role.kind === "leader";
+    const counts = state.role.kind === "leader" || log.commitIndex > this.commitIndex;
     for (let index = Math.max(seen + 1, log.firstIndex); index <= log.commitIndex; index++) {
       const known = this.committed[index - 1];
       const term = log.termAt(index);
       if (known !== undefined) assert(known.term === term, `two entries ${index} are committed (I4)`);
-      else if (leads) this.committed.push({ term, byTerm: state.term });
-      else assert(false, `n${state.id} follows and committed ${index}@${term} before any leader did (I4)`);
+      else this.committed.push({ term, byTerm: state.term });
     }
-    if (!leads || log.commitIndex === seen) return;
+    if (!counts || log.commitIndex === seen) return;
     const index = log.commitIndex;
+    assert(log.termAt(index) === state.term, `n${state.id} counted the copies of an entry of an earlier term (L2)`);
     const membership = log.memberships.at(index);
     const holds = (id: NodeId): boolean => durableOf(id).terms[index - 1] === log.termAt(index);
     const copies = membersOf(membership).filter(holds);

@@ -179,7 +179,7 @@ test("an administrative change that cannot reach the leader fails as not applied
 
 test("a node that stops does not report its proposed or forwarded write as not applied", () =>
   inVirtualTime(async ({ cluster, world, leader, follower, other }) => {
-    cluster.cut([follower, other].map(({ id }) => ({ from: id, to: leader.id })));
+    cluster.cut([follower, other].map(({ id }) => ({ from: leader.id, to: id })));
     for (const node of [follower, leader]) {
       const writing = put(node);
       await world.sleep(50);

@@ -48,6 +48,8 @@ const released: Record<MessageKind, readonly [object, string]> = {
   Propose: [{ payload }, "12 930908cea505df1b"],
   RequestLogEnd: [{ invites: true }, "14 930908c3"],
   LogEnd: [{ lastLog: id }, "15 9409080701"],
+  LeaderStored: [{ index: 3, boot: 4, counted: 5 }, "16 950908030405"],
+  Placement: [{ payload }, "17 930908cea505df1b"],
 };
 
 test("every message has its released number and head", () => {

@@ -38,7 +38,7 @@ export async function writeInParts(context: ServiceContext, request: ServiceRequ
     await nextTurn(clock);
     const first = firstPart(rest);
     if (first instanceof ProaError) return failed(first);
-    const part = { ...request, ...first, inFrame: false };
+    const part = { ...request, ...first, inFrame: false, forwarder: undefined };
     const failure = await new Promise<ProaError | null>((resolve) =>
       access.decide(request.caller ?? anonymousCaller, () => pipeline.precheck(part), resolve),
     );

@@ -9,6 +9,7 @@
 import { Rights } from "../../auth/rights.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
+import type { Index } from "../../raft/mod.ts";
 import { firstUnwritable, isAttached, type LeaseIndex, mayRenew, type NodeService } from "../../store/groups/mod.ts";
 import {
   beginOnce,
@@ -54,6 +55,8 @@ const newIdsMax = 2 ** 22;
 export class LeaseGuard {
   /** For each group and lease, how many writes that attach keys each user has in flight. */
   private readonly inFlight = new Map<string, Map<string, number>>();
+  /** For the commands of a request, the entry that must be applied before they are denied. */
+  private readonly awaitedIndexes = new WeakMap<Uint8Array, Index>();
 
   constructor(
     private readonly node: NodeService,
@@ -86,8 +89,11 @@ export class LeaseGuard {
       return "later";
     for (const [id, keys] of uses.attached) {
       const isForeign = id !== newLease && firstUnwritable(leases, id, rights) !== null;
-      if (isForeign && !keys.every((key) => isAttached(leases, id, key)))
-        throw foreignLeaseError(user, id, { ...access.denialScope(space), rights });
+      if (!isForeign || keys.every((key) => isAttached(leases, id, key))) continue;
+      // A follower may have acknowledged the deletion of the foreign key.
+      if (node.view(group).appliedIndex < this.awaitedIndexes.getOrInsert(body, node.announcedIndex(group)))
+        return "later";
+      throw foreignLeaseError(user, id, { ...access.denialScope(space), rights });
     }
     return { commands: group === groupZero ? asUser() : withDenials(body, uses, { leases, rights, space }), begin };
   }

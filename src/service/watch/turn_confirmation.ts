@@ -1,7 +1,7 @@
 /**
  * Confirms a turn that a poll has found in this node's copy. A follower that catches up passes through old states, in
- * which a key has its turn although it was deleted long ago and the next client holds the lock. The leader has applied
- * every acknowledged write, so its answer is only as old as a response that is still in transit.
+ * which a key has its turn although it was deleted long ago and the next client holds the lock. The leader lacks an
+ * acknowledged write only while a follower's acknowledgement is in transit, so its answer is as good as a late response.
  */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { written } from "../../lib/byte_writer.ts";

@@ -46,6 +46,11 @@ export class ClientHistory {
     private readonly keys: readonly string[],
   ) {}
 
+  /** Any node that has applied an entry may have responded to the writes in it (rules C6 and R10). */
+  onApplied(index: Index): void {
+    this.floor = Math.max(this.floor, index);
+  }
+
   /** Value ids are never reused, so a value identifies its write. */
   newValueId(): ValueId {
     return ++this.lastValueId;

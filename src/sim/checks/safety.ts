@@ -18,6 +18,7 @@ import type {
 import { AppliedEntries } from "./applied_entries.ts";
 import { Configurations } from "./configurations.ts";
 import type { DurableState } from "../world/disk.ts";
+import { LeaderPromises } from "./leader_promises.ts";
 import { isQuorum, halvesOf } from "./quorums.ts";
 import { check } from "../run/violation.ts";
 
@@ -47,6 +48,7 @@ export class Safety {
   /** Every entry ever submitted to a disk, by term and index. */
   private readonly entries = new Map<string, { readonly lastTerm: Term; readonly checksum: number }>();
   private readonly votes = new Map<string, NodeId>();
+  private readonly promises = new LeaderPromises();
   readonly applied = new AppliedEntries(() => this.commitIndex);
   /** `committed[i]` is entry i + 1. */
   private readonly committed: CommittedEntry[] = [];
@@ -74,6 +76,7 @@ export class Safety {
   giveUpAfter(index: Index): void {
     this.committed.splice(index);
     this.applied.giveUpAfter(index);
+    this.promises.forgetRequests();
   }
 
   /** How many terms had a leader. */
@@ -140,7 +143,8 @@ export class Safety {
    * I4 and I7: a committed entry stays committed, and is durable on a quorum when the first node commits it. Rule L2: a
    * leader commits only through an entry of its own term. `seen` is the previous commit index.
    */
-  onCommit({ id, role, term: ownTerm, log }: Readonly<RaftState>, seen: Index): void {
+  onCommit(state: Readonly<RaftState>, seen: Index): void {
+    const { id, role, term: ownTerm, log } = state;
     const byTerm = log.termAt(log.commitIndex);
     check(role.kind !== "leader" || byTerm === ownTerm, "L2", () => {
       return `n${id} leads term ${ownTerm} and committed ${log.commitIndex}@${byTerm} by counting`;
@@ -158,7 +162,9 @@ export class Safety {
       this.committed.push({ term, byTerm });
       this.configurations.onCommitted({ index, term });
     }
-    if (isNewCommit) this.assertDurable({ index: log.commitIndex, term: byTerm });
+    if (!isNewCommit) return;
+    this.assertDurable({ index: log.commitIndex, term: byTerm });
+    if (this.leaderships.get(byTerm)?.leader !== id) this.promises.onCommitByFollower(state);
   }
 
   /** An early check of I7: an entry that a leader counts as stored by a peer is on that disk (rules P2 and L11). */
@@ -277,7 +283,11 @@ export class Safety {
         () => `n${message.from} sent ${message.kind} in term ${message.term} before ${what} was durable`,
       );
     };
+    this.promises.onSend(message, this.commitIndex);
     switch (message.kind) {
+      case "LeaderStored":
+        checkDurable(term > message.term || this.holds(durable, message.term, message.index), `${message.index}`);
+        return;
       case "RequestPreVote":
         this.checkCandidate(message.from, commitIndex);
         return;

@@ -49,7 +49,7 @@ export function returnAfterCompaction(scene: Scene): void {
 }
 
 /** The voters receive no message from the candidate after its request for their votes. */
-function electWithoutReplication(
+export function electWithoutReplication(
   scene: Scene,
   { candidate, voters, former }: { candidate: Host; voters: readonly Host[]; former: Host },
 ): void {

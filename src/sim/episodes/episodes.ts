@@ -11,6 +11,7 @@ import type { EpisodeName, Plan } from "../run/plan.ts";
 import { startClients } from "../workload/clients.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { comeBack, returnAfterCompaction } from "./comeback.ts";
+import { commitAlone } from "./lone_commits.ts";
 import { loseValues } from "./lost_values.ts";
 import { forQueueOrders, readByCreation } from "./queue_orders.ts";
 import { repairEntry, scrubSpaces } from "./repairs.ts";
@@ -28,6 +29,7 @@ const episodes: Readonly<Record<EpisodeName, Episode>> = {
     changes: ({ limits }) => ({ limits: { ...limits, trailingEntries: 1 } }),
     play: returnAfterCompaction,
   },
+  "lone-commits": { changes: (plan) => ({ limits: forForgetting(plan).limits }), play: commitAlone },
   "entry-rot": { changes: forCorruption, play: repairEntry },
   "space-rot": { changes: forCorruption, play: scrubSpaces },
   "queue-orders": { changes: forQueueOrders, play: readByCreation },

@@ -63,10 +63,14 @@ export class Scene {
 
   /** Raises the feature level to the floor, so that large values move to segments. */
   allowCopies(): void {
+    this.raiseLevel(floorLevel);
+  }
+
+  raiseLevel(level: number): void {
     const { cluster } = this;
     this.leaderOf(0);
-    cluster.raiseLevel(floorLevel);
-    const hasLevel = ({ node }: Host): boolean => node?.view(0).level === floorLevel;
+    cluster.raiseLevel(level);
+    const hasLevel = ({ node }: Host): boolean => node?.view(0).level === level;
     this.until("the feature level has risen", () => cluster.hosts.every(hasLevel));
   }
 

@@ -1,7 +1,8 @@
 /** The steps from which the scripts about forgetting are made. A step repeats its request until the request takes effect. */
 import type { Random } from "../../lib/random.ts";
 import { type GroupId, type Millis, type NodeId, sameIds } from "../../raft/mod.ts";
-import { floorLevel, type SpaceChange, writeSpaceChange } from "../../wire/mod.ts";
+import { type SpaceChange, writeSpaceChange } from "../../wire/mod.ts";
+import { levelOf } from "../run/plan.ts";
 import { MissedStepError } from "../episodes/scene.ts";
 import { between, streamOf } from "../run/random_draws.ts";
 import { DirectedClient } from "../workload/directed_client.ts";
@@ -78,7 +79,7 @@ export class Director {
     return leader?.node?.view(group).ready === true ? leader : null;
   }
 
-  *raiseLevel(level = floorLevel): Script {
+  *raiseLevel(level = levelOf(this.cluster.plan)): Script {
     const { cluster } = this;
     yield* this.achieve("raise the feature level", 0, {
       request: () => cluster.raiseLevel(level),

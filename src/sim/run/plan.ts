@@ -5,6 +5,8 @@ import type { Millis } from "../../raft/mod.ts";
 import type { SegmentFileLimits, SegmentLimits } from "../../storage/mod.ts";
 import type { NodeLimits } from "../../store/groups/mod.ts";
 import type { DatagramLimits, DatagramPath } from "../../transport/mod.ts";
+import { floorLevel, supportedLevel } from "../../wire/mod.ts";
+import { happens, streamOf } from "./random_draws.ts";
 
 /**
  * The modes of each fault, by the name that `proa sim --faults` accepts. The faults that whole nodes lack concern only
@@ -54,6 +56,7 @@ const faultModes = {
   spaces: "both", // up to three further spaces are created, moved and removed
   comebacks: "episode", // a leader with pending writes is replaced, and elected again before they are committed
   "late-returns": "episode", // a leader with a pending write is replaced, and then needs a snapshot
+  "lone-commits": "episode", // a follower commits what its leader cannot, or keeps the announcement of a lost entry
   "entry-rot": "episode", // a log entry is corrupt, and one peer has another term at its index
   "space-rot": "episode", // values are corrupt in several spaces of one node, which then scrubs its disk
   "lost-values": "episode", // an entry needs a corrupt value while no peer responds, and then a segment is lost
@@ -194,4 +197,9 @@ export function describePlan(plan: Plan): string {
     `${nodes} ${plan.isWhole ? "whole " : ""}nodes${joiners === 0 ? "" : ` and ${joiners} to join`}, ${clients} clients, ${keys.length} keys, ${transportText}${Math.round(faultsMs)} ms of ` +
     `${faults.length === 0 ? "no faults" : faults.join(", ")}; election timeout ${limits.electionTimeoutMs} ms`
   );
+}
+
+/** The feature level to which a run rises. Some clusters stay at that of the previous release. */
+export function levelOf({ seed }: Pick<Plan, "seed">): number {
+  return happens(streamOf(seed, "final level"), 0.2) ? floorLevel : supportedLevel;
 }

@@ -10,12 +10,12 @@ import { startFaults, coreFaults } from "../faults/start_faults.ts";
 import { startHistoryReaders } from "../workload/history_readers.ts";
 import { checkLinearizability } from "../checks/linearizability.ts";
 import { checkLiveness } from "../checks/liveness.ts";
-import { describePlan, isEpisode, type Plan, type PlanOverrides } from "./plan.ts";
+import { describePlan, isEpisode, levelOf, type Plan, type PlanOverrides } from "./plan.ts";
 import { keyModel, operationsByKey } from "../checks/registers.ts";
 import { between, pick, streamOf } from "./random_draws.ts";
 import { episodePlanOf, playEpisode } from "../episodes/episodes.ts";
 import { type MarkName, simulation } from "../../lib/simulation.ts";
-import { floorLevel, writeSet } from "../../wire/mod.ts";
+import { writeSet } from "../../wire/mod.ts";
 import { drawPlan } from "./swarm.ts";
 import { check, type Failure, failureOf } from "./violation.ts";
 
@@ -121,18 +121,18 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
   run.undecided = checkHistories(cluster);
 }
 
-/** Most runs rise from level 0 to the floor: as early as possible, or at any time. A short history makes garbage. */
+/** Most runs rise from level 0: as early as possible, or at any time. A short history makes garbage. */
 function startUpgrade(cluster: Cluster, isOver: () => boolean): void {
   const { plan, timeline } = cluster;
   const random = streamOf(plan.seed, "upgrade");
   const settings = { history_revisions: pick(random, [1, 5, 20, 10_000]) };
   const upgrade = (): void => {
-    if (isOver() || cluster.groups.of(0).level >= floorLevel) return;
+    if (isOver() || cluster.groups.of(0).level >= levelOf(plan)) return;
     cluster.leader?.propose((writer) => {
       writeSet(writer, settings);
       return 1;
     });
-    cluster.raiseLevel(floorLevel);
+    cluster.raiseLevel(levelOf(plan));
     timeline.after(plan.limits.electionTimeoutMs / 3, upgrade);
   };
   timeline.after(pick(random, [0, 1, 1.3]) * between(random, 0, plan.faultsMs), upgrade);

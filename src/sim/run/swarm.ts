@@ -139,6 +139,7 @@ const frequencies: Partial<Record<FaultName, Frequency>> = {
   "space-rot": { period: 9 },
   "lost-values": { period: 11 },
   "late-returns": { period: 13 },
+  "lone-commits": { period: 4 },
 };
 
 /** The share of runs whose only faults delay, reorder and repeat frames, so that overtaken messages do arrive. */

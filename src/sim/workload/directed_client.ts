@@ -47,11 +47,11 @@ export class DirectedClient {
   }
 
   /** A linearizable read, which the history checks (I9). */
-  get(host: Host): void {
+  get(host: Host, consistency: "linearizable" | "lease" = "linearizable"): void {
     const { history } = this.watched;
     const query = { kind: "get", key: this.key } as const;
     const record = history.beginRead(query);
-    this.requester.read(query, "linearizable", {
+    this.requester.read(query, consistency, {
       host,
       onResponse: ({ found = [] }, index) => history.endRead(record, index, found),
       onEnd: () => undefined,

@@ -50,7 +50,9 @@ function detail(message: Message): string {
     case "ReadIndex":
       return ` #${message.request}${message.lease ? " with a lease" : ""}`;
     case "ReadIndexResponse":
-      return ` #${message.request} at ${message.index}${message.lease ? " by lease" : ""}`;
+      return ` #${message.request} at ${message.index}${message.lease ? " by lease" : ""}${message.isPending === true ? ", pending" : ""}`;
+    case "LeaderStored":
+      return ` ${message.index} for boot ${message.boot}`;
     case "TimeoutNow":
     case "Removed":
       return "";
@@ -61,6 +63,7 @@ function detail(message: Message): string {
     case "LogEnd":
       return ` ${entryName(message.lastLog)}`;
     case "Copy":
+    case "Placement":
     case "Propose":
     case "HealthReport":
       return "";

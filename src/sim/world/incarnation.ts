@@ -198,6 +198,7 @@ export class Incarnation {
         this.observe();
         this.environment.onApplied(watched, entry, store);
         watched.safety.applied.onApplied(entry, store.stateHash());
+        watched.history.onApplied(entry.index);
         watched.times.onApplied(entry, store);
         watched.level = Math.max(watched.level, store.level);
       },

@@ -38,7 +38,7 @@ import {
   unknownFloor,
 } from "../../raft/mod.ts";
 import type { NewGroup } from "../../storage/mod.ts";
-import type { Space } from "../../wire/mod.ts";
+import { featureLevels, type Space } from "../../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import { type CatchUpState, Group, HostedGroup, SnapshotSlots } from "../../driver/mod.ts";
 import { DirectoryConfirmation } from "./directory_confirmation.ts";
@@ -412,8 +412,9 @@ export class HostedGroups {
       if (isZero && config.knownPeers !== undefined) return config.knownPeers()?.map((peer) => peer.id) ?? null;
       return isZero || floor === null ? membersOf(membership) : null;
     };
+    const followersCommit = (): boolean => clusterLevel() >= featureLevels.followerCommits;
     const group = new Group(
-      { id: config.id, group: id, directory: config.directoryNumber, limits: config.limits, clusterNodes },
+      { id: node, group: id, directory: config.directoryNumber, limits: config.limits, clusterNodes, followersCommit },
       {
         restored,
         log: storage.reader(id, () => ports.wake(hosted)),

@@ -8,11 +8,21 @@ import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, KeyValueSto
 import { bytesReadBy, OrderCache, responseBytesOf, sealIn } from "../mod.ts";
 import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
-import { type CommitFloor, type GroupId, membersOf, type NodeId, type RaftState, type Server } from "../../raft/mod.ts";
+import {
+  type CommitFloor,
+  type GroupId,
+  type Index,
+  isQuorumWith,
+  membersOf,
+  type NodeId,
+  type RaftState,
+  type Server,
+} from "../../raft/mod.ts";
 import {
   type CatchUpState,
   assertLimits,
   type Clock,
+  type ForwardedWrites,
   type Group,
   type HostedGroup,
   type MembershipOutcome,
@@ -430,6 +440,17 @@ export class Node implements NodeService {
     if (group === groupZero) this.remover.onWrite(request.commands);
     this.groupOf(group).write(request, done);
     this.turns.wake(this.groups.of(group));
+  }
+
+  forwardedWrites(group: GroupId, leader: NodeId): ForwardedWrites | null {
+    if (!this.hosts(group)) return null;
+    const { raft, forwarded } = this.groupOf(group);
+    return raft.view.options.followersCommit?.() === true && isQuorumWith(raft.view, leader) ? forwarded : null;
+  }
+
+  announcedIndex(group: GroupId): Index {
+    const { role } = this.inspect(group);
+    return role.kind === "leader" ? role.announcedIndex : 0;
   }
 
   read(group: GroupId, request: NodeRead, done: ReadRequest["done"]): void {

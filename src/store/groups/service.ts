@@ -18,6 +18,7 @@ import type { GroupId, Index, NodeId, Role, Server, Term } from "../../raft/mod.
 import type {
   CatchUpState,
   Consistency,
+  ForwardedWrites,
   GroupMetrics,
   MembershipOutcome,
   MembershipRequest,
@@ -106,6 +107,10 @@ export interface NodeService {
    * returns, unless they are `owned`. `stamp` is the {@link Rules.stamp} under which they were authorized.
    */
   write(group: GroupId, request: WriteRequest, done: (outcome: WriteOutcome) => void): void;
+  /** Null unless this node may commit what it forwards to `leader`, and so take the results from its replica (rule C6). */
+  forwardedWrites(group: GroupId, leader: NodeId): Pick<ForwardedWrites, "add" | "cancel"> | null;
+  /** On a leader, the last entry that it has let a follower commit. It may not have applied that entry yet. Otherwise 0. */
+  announcedIndex(group: GroupId): Index;
   /** Answers `count` queries (wire/rpc_codec, already validated) at one index. The bytes must not change until `done`. */
   read(group: GroupId, request: NodeRead, done: (outcome: ReadOutcome) => void): void;
   /** Hands leadership to `to`, or to the most caught-up voter when null. Only the leader can. Ends within an election timeout. */

@@ -1,0 +1,76 @@
+/** A follower is ahead of its leader, by a commit or by an announcement (rules L16 and R10). */
+import { mark } from "../../lib/simulation.ts";
+import { unknownFloor } from "../../raft/mod.ts";
+import { featureLevels } from "../../wire/mod.ts";
+import { happens, shuffled } from "../run/random_draws.ts";
+import { DirectedClient } from "../workload/directed_client.ts";
+import type { Host } from "../world/host.ts";
+import { electWithoutReplication } from "./comeback.ts";
+import { type Scene, star } from "./scene.ts";
+
+interface Cast {
+  readonly leader: Host;
+  readonly first: Host;
+  readonly second: Host;
+  readonly client: DirectedClient;
+}
+
+export function commitAlone(scene: Scene): void {
+  const { cluster, random } = scene;
+  scene.raiseLevel(featureLevels.followerCommits);
+  scene.write([0], 1);
+  const leader = scene.leaderOf(0);
+  const [first, second] = shuffled(random, cluster.hosts).filter((host) => host !== leader) as [Host, Host];
+  scene.until("all nodes are idle", () =>
+    cluster.hosts.every(({ state, disk }) => disk.isIdle && state.log.commitIndex === leader.state.log.lastIndex),
+  );
+  const cast = { leader, first, second, client: new DirectedClient(cluster, random) };
+  if (happens(random, 0.6)) readBesideLoneCommit(scene, cast);
+  else outliveAnnouncement(scene, cast);
+}
+
+/** The other follower confirms the leader but stores nothing, so every kind of read meets a commit that the leader lacks. */
+function readBesideLoneCommit(scene: Scene, { leader, first, second, client }: Cast): void {
+  const { cluster } = scene;
+  const copy = first.disk.copyFiles();
+  second.disk.hang();
+  using cleanUp = new DisposableStack();
+  cleanUp.defer(() => second.disk.release());
+  scene.connectOnly([...star(leader, [second]), { from: leader.id, to: first.id }]);
+  client.put(leader, () => undefined);
+  scene.until("a follower is first", () => first.state.log.appliedIndex > leader.state.log.commitIndex);
+  mark("commit: a follower is ahead of its leader");
+  scene.connectOnly(star(leader, [second]));
+  client.get(second);
+  // The first read starts a round, and the second has its lease.
+  for (const _ of ["round", "lease"]) {
+    const waiting = leader.state.pendingReads.length;
+    client.get(leader, "lease");
+    scene.until("the read is confirmed", () => leader.state.pendingReads.length > waiting);
+  }
+
+  cluster.failPermanently(first);
+  first.disk.replaceFiles(copy);
+  cluster.resume(first);
+  first.input(() => first.node?.raiseFloor(0, unknownFloor));
+  scene.connectOnly(star(leader, [first, second]));
+  scene.until("the leader is confirmed", () => first.node !== null && first.state.floor?.term !== Infinity);
+}
+
+/** The entry is lost, and its announcement arrives. The next leader is slow to store its own entry at that index. */
+function outliveAnnouncement(scene: Scene, { leader, first, second, client }: Cast): void {
+  const index = leader.state.log.lastIndex + 1;
+  scene.connectOnly([]);
+  client.put(leader, () => undefined);
+  scene.until("the entry has left", () => leader.state.log.writtenIndex >= index);
+  scene.connectOnly([{ from: leader.id, to: first.id }]);
+  const isAnnounced = ({ role } = first.state): boolean => role.kind === "follower" && role.leaderStoredIndex >= index;
+  scene.until("the announcement has arrived", isAnnounced);
+  electWithoutReplication(scene, { candidate: second, voters: [first], former: leader });
+  mark("commit: a follower is ahead of its leader");
+  second.disk.hang();
+  using cleanUp = new DisposableStack();
+  cleanUp.defer(() => second.disk.release());
+  scene.connectOnly(star(second, [first]));
+  scene.until("the follower has the new entry", () => first.state.log.stableIndex >= index);
+}
