@@ -166,7 +166,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   L14: { tests: ["test/wire/frame_test.ts"], mutants: ["frames are not checked"] },
   L15: { tests: ["test/raft/rules_members_test.ts"] },
   L16: {
-    tests: ["test/raft/rules_follower_commit_test.ts"],
+    tests: ["test/raft/rules_follower_commit_test.ts", "test/e2e/linearizable_test.ts"],
     mutants: [
       "follower commits: the leader announces what its disk lacks",
       "follower commits: the follower counts what its disk lacks",

@@ -182,6 +182,11 @@ export class ProcessCluster extends Cluster {
     return this.setFaults(withImpairment(readFaults(this.directory), links, { cut: true }));
   }
 
+  /** Delays each message on `links` by up to twice `delayMs`. */
+  delay(links: readonly Link[], delayMs: number): Promise<void> {
+    return this.setFaults(withImpairment(readFaults(this.directory), links, { delayMs, jitterMs: delayMs }));
+  }
+
   heal(): Promise<void> {
     return this.setFaults([]);
   }
