@@ -48,18 +48,37 @@ test("an in-flight write is reauthorized and denied if its permission is revoked
   expect([ends, node.view(0).revision]).toEqual([["done", "FORBIDDEN"], revision]);
 });
 
-test("a call is denied if its permission is revoked while its batch waits", async () => {
-  const cluster = new PolicyCluster();
-  const flushes = 99; // the id of a clock that can be paused alone
+/** The id of the coalescer's clock, which can be paused alone. */
+const flushes = 99;
+
+/** Returns a function that puts a key through one coalescer of node 1. */
+function mergedPuts(cluster: PolicyCluster) {
   const context = { ...pipelineOf(cluster, 1), node: cluster.node(1), group: 0, limits: defaultServiceLimits };
   const template = { kind: "write", consistency: "linearizable", label: "put", timeoutMs: 5000, hasOwnLimits: false };
   const coalescer = new Coalescer({ ...context, clock: cluster.clockOf(flushes) }, template);
-  const calls = ["ada", "bob"].map((user) => {
-    const call = { end: null, caller: new Caller("10.0.0.1", { authorization: null, commonName: user }) };
-    const onResponse = (response) => (call.end = response.code ?? readResult(response).status);
-    coalescer.submit(call.caller, put(`${user}/key`), onResponse);
+  return (caller: Caller, key: string) => {
+    const call = { end: null };
+    coalescer.submit(caller, put(key), (response) => (call.end = response.code ?? readResult(response).status));
     return call;
-  });
+  };
+}
+
+const callerOf = (user: string): Caller => new Caller("10.0.0.1", { authorization: null, commonName: user });
+
+test("only the forbidden call among the merged calls of a user is denied", async () => {
+  const cluster = new PolicyCluster();
+  const putAs = mergedPuts(cluster);
+  const ada = callerOf("ada");
+  const calls = ["ada/1", "bob/1", "ada/2"].map((key) => putAs(ada, key));
+  const ends = [];
+  for (const call of calls) ends.push(await cluster.endOf(call));
+  expect(ends).toEqual(["ok", "FORBIDDEN", "ok"]);
+});
+
+test("a call is denied if its permission is revoked while its batch waits", async () => {
+  const cluster = new PolicyCluster();
+  const putAs = mergedPuts(cluster);
+  const calls = ["ada", "bob"].map((user) => putAs(callerOf(user), `${user}/key`));
   cluster.pause(flushes);
   const revocation = rules({ kind: "takeRole", name: "ada", role: "ada" });
   expect(await cluster.endOf(cluster.writeAs("root", 0, revocation))).toBe("ok");
