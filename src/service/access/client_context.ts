@@ -55,17 +55,30 @@ export const updateContext = operation<Json<"contextRequest">, Json<"clientConte
  * applied the same entries agree on it. It verifies a signature only once for each certificate and CA.
  */
 export function contextDigest(context: ServiceContext, certificate: ClientCertificate | null | undefined): string {
+  return contextDigests(context)(certificate);
+}
+
+/** Returns {@link contextDigest} for many clients, and computes what they share once. Use it only within one turn. */
+export function contextDigests(context: ServiceContext): (certificate: ClientCertificate | null | undefined) => string {
   const { node, platform } = context;
-  const dueAt = certificate ? renewalTimeOf(context, certificate) : null;
   const parts = [
     node.clusterId,
     node.view(groupZero).level,
     ...ownCasOf(context).map(({ keyId }) => keyId),
     ...node.servers.map(({ service }) => service).sort(),
-    certificate?.serialNumber,
-    dueAt === null ? null : dueAt <= platform.wallTime(),
   ];
-  return (crc32(Buffer.from(parts.join())) >>> 0).toString(16).padStart(8, "0");
+  const common = crc32(Buffer.from(parts.join()));
+  const digestOf = (serial: string, isDue: boolean | ""): string =>
+    (crc32(Buffer.from(`,${serial},${isDue}`), common) >>> 0).toString(16).padStart(8, "0");
+  const withoutCertificate = digestOf("", "");
+  const byChain = new Map<string, string>();
+  return (certificate) => {
+    if (!certificate) return withoutCertificate;
+    return byChain.getOrInsertComputed(certificate.chainDigest, () => {
+      const dueAt = renewalTimeOf(context, certificate);
+      return digestOf(certificate.serialNumber, dueAt === null ? "" : dueAt <= platform.wallTime());
+    });
+  };
 }
 
 /**

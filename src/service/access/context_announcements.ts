@@ -4,7 +4,7 @@ import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import { recordedLineage } from "../cluster/lineage.ts";
 import type { ServiceContext } from "../context.ts";
-import { contextDigest } from "./client_context.ts";
+import { contextDigest, contextDigests } from "./client_context.ts";
 
 /** The header for the response to `request`, if that names another digest than this node's. */
 export function announcementFor(
@@ -45,7 +45,7 @@ export class ContextPushes {
     const subscriber = { certificate: handshake.client.certificate, push, digest };
     this.subscribers.add(subscriber);
     if (this.cancelTimer === null) this.schedule();
-    this.check(subscriber);
+    this.announce(subscriber, contextDigest(this.context, subscriber.certificate));
     return () => {
       this.subscribers.delete(subscriber);
       if (this.subscribers.size > 0) return;
@@ -58,14 +58,14 @@ export class ContextPushes {
     const { clock } = this.context;
     this.cancelTimer = clock.at(clock.now() + checkIntervalMs, () => {
       this.schedule();
-      for (const subscriber of this.subscribers) this.check(subscriber);
+      const digestFor = contextDigests(this.context);
+      for (const subscriber of this.subscribers) this.announce(subscriber, digestFor(subscriber.certificate));
     });
   }
 
-  private check(subscriber: Subscriber): void {
-    const { node } = this.context;
-    const digest = contextDigest(this.context, subscriber.certificate);
+  private announce(subscriber: Subscriber, digest: string): void {
     if (digest === subscriber.digest) return;
+    const { node } = this.context;
     subscriber.digest = digest;
     const cluster = { cluster_id: node.clusterId, lineage: recordedLineage(node.records) };
     subscriber.push({ requestId: pushId, body: encodePush({ digest, cluster }) });
