@@ -22,7 +22,7 @@ export async function startDongting(classes: string): Promise<Pick<Cluster, "run
     return path;
   };
   const listOf = (first: number): string => ids.map((id) => `${id},127.0.0.1:${ports[first + id - 1]}`).join(";");
-  const group = ["group.0.nodeIdOfMembers = 1,2,3", "group.0.nodeIdOfObservers ="];
+  const group = ["group.1.stateMachine = dtkv", "group.1.nodeIdOfMembers = 1,2,3", "group.1.nodeIdOfObservers ="];
   const java = (main: string): string[] => [...inside, "-cp", classes, `com.github.dtprj.dongting.dist.${main}`];
   for (const id of ids) {
     const data = join(directory, `n${id}`);
@@ -38,7 +38,7 @@ export async function startDongting(classes: string): Promise<Pick<Cluster, "run
     const op = name === "put" ? name : "get";
     // Many callers would need as many threads; its benchmark keeps their requests in flight instead.
     const way = callers === 1 ? ["--sync", "--thread-count", "1"] : ["--async", "--max-pending", `${callers}`];
-    const args = [...java("DtBenchmark"), "-s", client, "-g", "0", "--op", op, ...way, "--use-nanos"];
+    const args = [...java("DtBenchmark"), "-s", client, "-g", "1", "--op", op, ...way, "--use-nanos"];
     const { stdout, stderr } = await run("java", [...args, "--duration", `${Math.ceil(seconds)}`]);
     const [, perSecond, micros] = /\[Final\] TPS: ([\d,]+),.* Avg: ([\d,]+) us/.exec(stdout) ?? [];
     if (perSecond === undefined || micros === undefined) throw new Error(`Dongting did not serve: ${stdout}${stderr}`);
