@@ -5,6 +5,8 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+const { PATH, HOME } = process.env;
+
 export class Processes {
   readonly directory = mkdtempSync(join(tmpdir(), "proa-bench-"));
   private readonly children = new Map<number, ChildProcess>();
@@ -17,11 +19,11 @@ export class Processes {
     process.on("exit", this.stop);
   }
 
-  /** Returns the process id. */
+  /** Returns the process id. The process inherits no settings, such as `GOGC`, which would tune only one of the stores. */
   start([program = "", ...args]: readonly string[], env: NodeJS.ProcessEnv = {}): number {
     const path = join(this.directory, `${this.logs.size}.log`);
     const log = openSync(path, "a");
-    const child = spawn(program, args, { stdio: ["ignore", log, log], env: { ...process.env, ...env } });
+    const child = spawn(program, args, { stdio: ["ignore", log, log], env: { PATH, HOME, ...env } });
     closeSync(log);
     const { pid } = child;
     if (pid === undefined) throw new Error(`Cannot run ${program}`);
