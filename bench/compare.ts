@@ -72,12 +72,16 @@ function columnsOf({ rows, delayMs = 0, hasLocks }: Suite): ReadonlyMap<string, 
     return () => Cluster.start({ kind, program, client, delayMs, issuer: isSecure ? proa : null });
   };
   const has = (...names: readonly string[]): boolean => rows.some(({ workload: [name] }) => names.includes(name));
+  const earlier = (program: string, client?: ClusterOptions["client"]) => {
+    const start = cluster("proa", program, client);
+    return isRenewed(rows) ? start : () => start().then((started) => started.awaitWarmUp());
+  };
   const columns = new Map<string, () => Promise<Store>>([["proa", cluster("proa", proa)]]);
   if (etcd !== undefined) columns.set("etcd", cluster("etcd", etcd));
-  if (before !== undefined) columns.set("before", cluster("proa", before));
+  if (before !== undefined) columns.set("before", earlier(before));
   if (library) columns.set(libraryColumn, cluster("proa", proa, "library"));
   if (library && before !== undefined && hasLocks === true)
-    columns.set(libraryBeforeColumn, cluster("proa", before, "library"));
+    columns.set(libraryBeforeColumn, earlier(before, "library"));
   if (has("put", "first-puts")) columns.set("floor", () => startFloor("Go", delayMs));
   if (has("put", "first-puts") && !isSecure) columns.set("bare Bun", () => startFloor("Bun", delayMs));
   if (dongting !== undefined && has("put", "get-lease") && !isSecure)
@@ -87,9 +91,9 @@ function columnsOf({ rows, delayMs = 0, hasLocks }: Suite): ReadonlyMap<string, 
 
 async function measureSuite(suite: Suite): Promise<readonly Measured[]> {
   const stores = new Map<string, Store>();
-  const isRenewed = suite.rows.every(({ mode }) => mode === "new");
   try {
-    for (const [column, start] of columnsOf(suite)) stores.set(column, isRenewed ? renewed(start) : await start());
+    for (const [column, start] of columnsOf(suite))
+      stores.set(column, isRenewed(suite.rows) ? renewed(start) : await start());
     await sleep((suite.idleSeconds ?? 0) * 1000);
     const measured: Measured[] = [];
     for (const row of suite.rows) measured.push(await measure(row, stores));
@@ -97,6 +101,10 @@ async function measureSuite(suite: Suite): Promise<readonly Measured[]> {
   } finally {
     for (const store of stores.values()) store.stop();
   }
+}
+
+function isRenewed(rows: readonly Row[]): boolean {
+  return rows.every(({ mode }) => mode === "new");
 }
 
 /** A store that starts a new cluster for each run. */

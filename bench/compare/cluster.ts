@@ -25,6 +25,9 @@ export interface ClusterOptions {
 
 /** How long a node may still compile and collect after watches were opened. */
 const settleMs = 15_000;
+const warmUpDelayMs = 10_000;
+/** The CPU time of three idle nodes in a second. */
+const idleMicrosMax = 100_000;
 const nodes = [0, 1, 2];
 const portNames = ["peer", "service", "etcd", "peerRelay", "serviceRelay"] as const;
 type PortName = (typeof portNames)[number];
@@ -33,8 +36,6 @@ export class Cluster {
   readonly pids: number[] = [];
   private readonly processes = new Processes();
   private hasUsers = false;
-  /** The nodes to which the client connects. */
-  private reachable = nodes;
   readonly stop = this.processes.stop;
 
   private constructor(
@@ -92,16 +93,12 @@ export class Cluster {
     return this.pids.map((pid) => Number(pattern.exec(readFileSync(`/proc/${pid}/${file}`, "utf8"))?.[1]));
   }
 
-  /** Kills the leader, runs a workload on the other nodes once they serve, and starts the killed node again. */
-  async runAfterFailover(workload: Workload, seconds: number): Promise<Result> {
-    const { leader, pid } = await this.findLeader();
-    await this.processes.kill(pid);
-    this.reachable = nodes.filter((node) => node !== leader);
-    await this.load(["ready"], "etcd");
-    const result = await this.load(workload, this.options.client, seconds);
-    this.reachable = nodes;
-    await this.startNodes([leader]);
-    return result;
+  /** Compatibility (0.7.0): waits for the warm-up of its nodes, which would slow down the other columns. */
+  async awaitWarmUp(): Promise<this> {
+    await sleep(warmUpDelayMs);
+    for (let last = -Infinity; processorMicros(this.pids) - last > idleMicrosMax; await sleep(1000))
+      last = processorMicros(this.pids);
+    return this;
   }
 
   /** Measures the first node while it has no requests, and `watches` HTTP watches of keys that do not change. */
@@ -150,7 +147,7 @@ export class Cluster {
   }
 
   private load(workload: Workload, client: "etcd" | "library", seconds = 0, onStart = (): void => undefined) {
-    const endpoints = this.reachable.map((node) => this.address(node, client === "etcd" ? "etcd" : "service"));
+    const endpoints = nodes.map((node) => this.address(node, client === "etcd" ? "etcd" : "service"));
     const ca = this.options.issuer === null ? null : this.path("tls/ca.crt");
     const options = { endpoints, ca, hasUsers: this.hasUsers, seconds, onStart };
     return client === "etcd" ? goLoad(workload, options, this.processes.signal) : libraryLoad(workload, options);
