@@ -17,6 +17,7 @@ import { headOf } from "./markdown.ts";
 
 type Store = Pick<Cluster, "run" | "stop">;
 
+const idleMinuteMs = 60_000;
 const random = seededRandom(Date.now() >>> 0);
 const rowNames = suites({ scale: 1, delay: 1 }).flatMap((suite) => suite.rows.map(({ name }) => name));
 const comparing = ["etcd", "before", "dongting", "library", "only", "rounds", "seconds", "delay"];
@@ -25,7 +26,7 @@ const options = new Command("bun bench/compare.ts")
   .option("--proa <program>", "the proa executable (default: built from these sources)")
   .option("--before <program>", "another proa executable to compare with")
   .option("--dongting <classes>", "the compiled classes of Dongting, for the rows of puts and gets")
-  .option("--no-library", "omit the column of proa's client library")
+  .option("--no-library", "omit the columns of proa's client library and of its floors")
   .addOption(new Option("--only <rows...>", "the rows to run").choices(rowNames))
   .option("--rounds <number>", "measured runs of each row", positive, 3)
   .option("--seconds <number>", "the duration of a timed run", positive, 1.2)
@@ -82,8 +83,8 @@ function columnsOf({ rows, delayMs = 0, hasLocks }: Suite): ReadonlyMap<string, 
   if (library) columns.set(libraryColumn, cluster("proa", proa, "library"));
   if (library && before !== undefined && hasLocks === true)
     columns.set(libraryBeforeColumn, earlier(before, "library"));
-  if (has("put", "first-puts")) columns.set("floor", () => startFloor("Go", delayMs));
-  if (has("put", "first-puts") && !isSecure) columns.set("bare Bun", () => startFloor("Bun", delayMs));
+  if (library && has("put", "first-puts")) columns.set("floor", () => startFloor("Go", delayMs));
+  if (library && has("put", "first-puts") && !isSecure) columns.set("bare Bun", () => startFloor("Bun", delayMs));
   if (dongting !== undefined && has("put", "get-lease") && !isSecure)
     columns.set("Dongting", () => startDongting(dongting));
   return columns;
@@ -94,7 +95,7 @@ async function measureSuite(suite: Suite): Promise<readonly Measured[]> {
   try {
     for (const [column, start] of columnsOf(suite))
       stores.set(column, isRenewed(suite.rows) ? renewed(start) : await start());
-    await sleep((suite.idleSeconds ?? 0) * 1000);
+    if (suite.rows.some(({ isFirstUse }) => isFirstUse)) await sleep(idleMinuteMs);
     const measured: Measured[] = [];
     for (const row of suite.rows) measured.push(await measure(row, stores));
     return measured;

@@ -63,9 +63,8 @@ var workloads = map[string]func(){
 			if _, err := client(0).RoleGet(ctx, name); err != nil {
 				must(client(0).RoleAdd(ctx, name))
 			}
-			addUser(name, name)
+			addUser(client(0), name, name)
 		}
-		each(userCount, 2, func(i int) { addUser(fmt.Sprint("service-", i), "bench") })
 		must(client(0).RoleGrantPermission(ctx, "bench", "/", "0", clientv3.PermissionType(clientv3.PermReadWrite)))
 		must(client(0).AuthEnable(ctx))
 	},
@@ -271,13 +270,19 @@ func gets() {
 	closedLoop(number(0), func(i int) { must(client(i).Get(ctx, fmt.Sprint("/small/", rand.Intn(1000)))) })
 }
 
-func addUser(name, role string) {
-	must(client(0).UserAdd(ctx, name, name))
-	must(client(0).UserGrantRole(ctx, name, role))
+func addUser(root *clientv3.Client, name, role string) {
+	must(root.UserAdd(ctx, name, name))
+	must(root.UserGrantRole(ctx, name, role))
 }
 
-// signInAll replaces the clients by one for each service user, with its own token and connections.
+// signInAll replaces the clients by one for each service user, with its own token and connections. The first
+// run adds those users.
 func signInAll() {
+	root := connectAsRoot(endpoints...)
+	defer root.Close()
+	if _, err := root.UserGet(ctx, "service-0"); err != nil {
+		each(userCount, 2, func(i int) { addUser(root, fmt.Sprint("service-", i), "bench") })
+	}
 	closeClients()
 	clients = make([]*clientv3.Client, userCount)
 	each(userCount, 2, func(i int) { clients[i] = greet(connectAs(fmt.Sprint("service-", i), endpoints...)) })

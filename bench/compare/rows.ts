@@ -67,6 +67,8 @@ export interface Row {
   readonly mode?: "warm" | "once" | "setup" | "new";
   /** Default: `--seconds`. */
   readonly seconds?: number;
+  /** The new clusters of the suite stay idle for a minute if this row runs. */
+  readonly isFirstUse?: true;
   /** How long all clusters stay idle before the row. */
   readonly idleSeconds?: number;
   /** The nodes of the library's column are no longer idle after its own row. */
@@ -76,8 +78,6 @@ export interface Row {
 /** Rows that run in order on the same clusters. */
 export interface Suite {
   readonly rows: readonly Row[];
-  /** How long the new clusters stay idle. */
-  readonly idleSeconds?: number;
   /** The one-way delay between the nodes, which then also use TLS and users. */
   readonly delayMs?: number;
   /** Also runs the library on the nodes of `--before`. */
@@ -137,12 +137,14 @@ export function suites({ scale, delay }: { readonly scale: number; readonly dela
       workload: ["first-puts", 2000],
       figures: { meanMs: "The first 2,000 puts of one caller, after an idle minute: mean" },
       mode: "once",
+      isFirstUse: true,
     },
     {
       name: "idle",
       ...steady,
       figures: latency("1,000 puts/s after an idle minute"),
       mode: "once",
+      isFirstUse: true,
       omitsLibrary: true,
     },
     onePut,
@@ -194,12 +196,20 @@ export function suites({ scale, delay }: { readonly scale: number; readonly dela
   };
   const idleWatches = scaled(2000);
   const rest: readonly Row[] = [
-    { name: "rest", workload: ["rest", 0], figures: atRest("A node after an idle minute"), mode: "once", seconds: 6 },
+    {
+      name: "rest",
+      workload: ["rest", 0],
+      figures: atRest("A node after an idle minute"),
+      mode: "once",
+      isFirstUse: true,
+      seconds: 6,
+    },
     {
       name: "rest-watches",
       workload: ["rest", idleWatches],
       figures: atRest(`A node with ${grouped(idleWatches)} idle HTTP watches`),
       mode: "once",
+      isFirstUse: true,
       seconds: 15,
     },
     {
@@ -236,8 +246,8 @@ export function suites({ scale, delay }: { readonly scale: number; readonly dela
     { rows: secure, delayMs: delay },
     { rows: far, delayMs: farDelayMs },
     { rows: [{ name: "cold", ...steady, figures: latency("1,000 puts/s on new nodes"), mode: "new" }] },
-    { rows: main, idleSeconds: 60 },
-    { rows: rest, idleSeconds: 60 },
+    { rows: main },
+    { rows: rest },
     { rows: large },
     { rows: handovers, hasLocks: true },
     { rows: crowds, hasLocks: true },
