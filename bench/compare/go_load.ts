@@ -27,7 +27,7 @@ export const goProgram = join(import.meta.dirname, "..", "..", "dist", "etcd-loa
 /** Requires Debian's golang-go and golang-etcd-server-dev. */
 export function buildGoLoad(): void {
   const env = { ...process.env, GO111MODULE: "off", GOPATH: "/usr/share/gocode", GOFLAGS: "" };
-  const args = ["build", "-o", goProgram, "load.go", "locks.go", "relay.go", "floor.go"];
+  const args = ["build", "-o", goProgram, "load.go", "alarm.go", "locks.go", "relay.go", "floor.go"];
   execFileSync("go", args, { cwd: import.meta.dirname, env, stdio: "inherit" });
 }
 

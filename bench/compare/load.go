@@ -296,7 +296,7 @@ func useNode(isLeader bool) {
 		status, err := root.Status(ctx, endpoint)
 		if check(err); (status.Leader == status.Header.MemberId) == isLeader {
 			closeClients()
-			clients = []*clientv3.Client{connect(endpoint)}
+			clients = []*clientv3.Client{greet(connect(endpoint))}
 			return
 		}
 	}
@@ -397,10 +397,12 @@ func closedLoop(callers int, call func(caller int)) {
 // openLoop starts calls at Poisson-distributed times, whether or not earlier calls have ended.
 func openLoop(perSecond int, call func(i int, due time.Time)) {
 	var all sync.WaitGroup
+	alarm := newAlarm()
+	defer alarm.Close()
 	due := time.Now()
 	for i := 0; i < int(*seconds*float64(perSecond)); i++ {
 		due = due.Add(time.Duration(rand.ExpFloat64() * 1e9 / float64(perSecond)))
-		time.Sleep(time.Until(due))
+		alarm.sleepUntil(due)
 		all.Add(1)
 		go func(i int, due time.Time) {
 			defer all.Done()
@@ -485,7 +487,6 @@ func record(since time.Time) {
 
 // monotonicMicros reads the clock that perf uses.
 func monotonicMicros() int64 {
-	const clockMonotonic = 1
 	var now syscall.Timespec
 	syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, clockMonotonic, uintptr(unsafe.Pointer(&now)), 0)
 	return now.Nano() / 1000

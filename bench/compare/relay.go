@@ -40,8 +40,10 @@ func copyDelayed(to, from net.Conn, delay time.Duration) {
 			chunks <- chunk{append([]byte(nil), buffer[:n]...), time.Now().Add(delay)}
 		}
 	}()
+	alarm := newAlarm()
+	defer alarm.Close()
 	for next := range chunks {
-		time.Sleep(time.Until(next.due))
+		alarm.sleepUntil(next.due)
 		to.Write(next.bytes) // After a failure, the opposite direction closes the source.
 	}
 	to.Close()
