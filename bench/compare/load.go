@@ -17,6 +17,7 @@ import (
 	"math/rand"
 	"net"
 	"os"
+	"runtime/debug"
 	"sort"
 	"strconv"
 	"strings"
@@ -49,6 +50,7 @@ var (
 	clients    []*clientv3.Client
 	noise      string
 	startedAt  time.Time
+	cpuAtStart float64
 	operations int64
 	latencies  []float64
 	calls      [][3]int64 // of timed-rate: the node, and the microseconds at which the put was due and ended
@@ -225,6 +227,7 @@ var workloads = map[string]func(){
 
 func main() {
 	flag.Parse()
+	debug.SetGCPercent(1000) // the client shares its cores with the nodes
 	endpoints = strings.Split(*endpointList, ",")
 	if flag.Arg(0) == "relay" {
 		relay(time.Duration(*seconds*1e9), flag.Args()[1:])
@@ -248,6 +251,9 @@ func main() {
 		workloads[flag.Arg(0)]()
 	}
 	result["ms"], result["operations"] = millisSince(startedAt), float64(atomic.LoadInt64(&operations))
+	if result["operations"] > 0 {
+		result["clientMicros"] = (cpuMicros() - cpuAtStart) / result["operations"]
+	}
 	if sort.Float64s(latencies); len(latencies) > 0 {
 		result["p50Ms"], result["p99Ms"] = latencies[len(latencies)/2], latencies[len(latencies)*99/100]
 		for _, latency := range latencies {
@@ -474,7 +480,7 @@ func await(seen *int64, count int64) {
 
 func start() {
 	fmt.Println("start")
-	startedAt = time.Now()
+	startedAt, cpuAtStart = time.Now(), cpuMicros()
 }
 
 func record(since time.Time) {
@@ -490,6 +496,12 @@ func monotonicMicros() int64 {
 	var now syscall.Timespec
 	syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, clockMonotonic, uintptr(unsafe.Pointer(&now)), 0)
 	return now.Nano() / 1000
+}
+
+func cpuMicros() float64 {
+	var usage syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000
 }
 
 func expectObjects(found int64) {

@@ -41,6 +41,7 @@ export function report(measured: readonly Measured[]): string {
   const tables = {
     Workload: figures,
     "CPU time of all nodes per operation": costs("cpuMicros", calls),
+    "CPU time of etcd's client per operation": costs("clientMicros", throughputs),
     "CPU time of the busiest thread per operation": costs("threadMicros", throughputs),
     "Estimate: the throughput that this thread allows with a core of its own": costs("ceilingPerSecond", throughputs),
   };

@@ -46,6 +46,7 @@ export const units = {
   puts: "",
   failures: "",
   cpuMicros: " µs",
+  clientMicros: " µs",
   threadMicros: " µs",
   ceilingPerSecond: "/s",
   corePercent: "%",
