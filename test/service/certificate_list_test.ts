@@ -1,5 +1,5 @@
 /** The list shows a certificate as ended only if the cluster neither accepts nor renews it. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { certificateRows, expiringIn } from "../../src/api/certificate_list.ts";
 import { certificateFindings } from "../../src/doctor/checks/certificates.ts";
 import { withoutSuccessor } from "../../src/service/access/certificate_expiry.ts";
@@ -117,4 +117,17 @@ test("during a rotation, the key of a host neither adds, prolongs nor removes a 
     expect(writes()).toBe(before);
     const holders = holdersOf(callOn().context, cryptography.keyIdOf(ca.cert));
     expect(holders.map(({ machine }) => machine)).toEqual(["admin", "laptop"]);
+  }));
+
+test("an issue serializes only its own record, however long the list is", () =>
+  withOwnCa(async ({ issue }) => {
+    const serializedInIssue = async () => {
+      using stringify = spyOn(JSON, "stringify");
+      await issue();
+      return stringify.mock.calls.filter(([value]) => value?.keyId !== undefined).length;
+    };
+    await issue();
+    const few = await serializedInIssue();
+    for (let count = 0; count < 30; count++) await issue();
+    expect(await serializedInIssue()).toBe(few);
   }));

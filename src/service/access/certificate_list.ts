@@ -19,6 +19,8 @@ import {
 import { unlessUserIsRemoved } from "./listing_after_removal.ts";
 import { allowForLostRenewals } from "./lost_renewals.ts";
 
+const recordBytes = new WeakMap<StoredCertificate, number>();
+
 /**
  * Returns false if `records`, from which the caller has decided, are outdated. Deletes the records of ended certificates.
  * Throws TOO_LARGE for `action` if the list is full.
@@ -32,17 +34,20 @@ export async function storeListed(
   const { context } = call;
   const { cryptography } = context.platform;
   if (await allowForLostRenewals(call)) return false;
-  const others = issuedIn(records).filter((one) => certificateId(one) !== certificateId(certificate));
+  const id = certificateId(certificate);
+  const listed = issuedIn(records);
+  const others = listed.filter((one) => one.serial !== certificate.serial || certificateId(one) !== id);
   const hasEnded = endTest(records, cryptography, context.platform.wallTime());
   const valid = others.filter((one) => !hasEnded(one));
-  const isNew = others.length === issuedIn(records).length;
+  const isNew = others.length === listed.length;
   // The certificates of the hosts are few, and their nodes would repeat the attempt forever.
   if (isNew && isFull(valid) && certificate.host === undefined)
     throw new ProaError("TOO_LARGE", `Cannot ${action}: the list has ${valid.length} valid certificates`, {
       hint: "revoke those that are no longer used; an unlisted certificate can still be revoked with its file",
     });
-  const reported = new Set(isFull(others) ? [] : withoutSuccessor(context).map(certificateId));
-  const obsolete = others.filter((one) => hasEnded(one) && !reported.has(certificateId(one)));
+  const ended = others.filter(hasEnded);
+  const reported = new Set(ended.length === 0 || isFull(others) ? [] : withoutSuccessor(context).map(certificateId));
+  const obsolete = ended.filter((one) => !reported.has(certificateId(one)));
   return changeRecords(call, [
     ...obsolete.map(deleteChange),
     ...unlessRotationBegins(records),
@@ -72,7 +77,11 @@ function unlessRotationBegins(records: Records): readonly RecordChange[] {
 }
 
 function isFull(certificates: readonly StoredCertificate[]): boolean {
-  const nameBytes = 80; // of the record's name and frame
-  const bytes = certificates.reduce((sum, one) => sum + nameBytes + Buffer.byteLength(JSON.stringify(one)), 0);
+  const bytes = certificates.reduce((sum, one) => sum + recordBytes.getOrInsertComputed(one, bytesOf), 0);
   return certificates.length >= certificatesMax || bytes >= issuedBytesMax;
+}
+
+function bytesOf(certificate: StoredCertificate): number {
+  const nameBytes = 80; // of the record's name and frame
+  return nameBytes + Buffer.byteLength(JSON.stringify(certificate));
 }

@@ -3,6 +3,7 @@
  * its fingerprint: the holder of an ECDSA certificate can change the signature, and with it the fingerprint.
  * One record stands for a certificate and all of its renewals, and keeps the serial number and the issuer of the first.
  */
+import { BoundedMap } from "../../lib/bounded_map.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { fieldsIn } from "../../lib/json.ts";
@@ -87,15 +88,28 @@ interface ParsedRecords {
 const parsedRecords = new WeakMap<Records, ParsedRecords>();
 /** A change of the records keeps the identity of the others, so that it costs little parsing. */
 const parsedValues = new WeakMap<{ readonly value: string }, StoredCertificate>();
+const revocationNames = new WeakMap<StoredCertificate, readonly string[]>();
+/** A list has many certificates of few issuers. */
+const issuerSuffixes = new BoundedMap<string, string>(16);
 
 /** Short, and safe in a header, because it travels with each forwarded request. */
-export function certificateId({ serial, issuer }: Pick<StoredCertificate, "serial" | "issuer">): string {
-  return issuer === undefined ? serial : `${serial}-${(crc32(Buffer.from(issuer)) >>> 0).toString(16)}`;
+export function certificateId({
+  serial,
+  issuer,
+}: {
+  readonly serial: string;
+  readonly issuer?: string | undefined;
+}): string {
+  return issuer === undefined ? serial : serial + issuerSuffixes.getOrInsertComputed(issuer, issuerSuffix);
+}
+
+function issuerSuffix(issuer: string): string {
+  return `-${(crc32(Buffer.from(issuer)) >>> 0).toString(16)}`;
 }
 
 /** The id for each form of the serial number. */
 export function certificateIds(certificate: StoredCertificate): readonly string[] {
-  return serialForms(certificate).map((serial) => certificateId({ ...certificate, serial }));
+  return serialForms(certificate).map((serial) => certificateId({ serial, issuer: certificate.issuer }));
 }
 
 export function isSameCertificate(one: StoredCertificate, other: StoredCertificate): boolean {
@@ -165,11 +179,16 @@ export function isRenewable(record: StoredCertificate): record is RenewableCerti
 
 /** The revocation that covers `certificate`, or null. */
 export function revocationOf(records: Records, certificate: StoredCertificate): StoredCertificate | null {
-  const names = [...certificateIds(certificate), ...serialForms(certificate)];
-  const [record] = names.flatMap((name) => records.get(revokedRecordPrefix + name) ?? []);
-  if (record !== undefined) return storedIn(record);
+  for (const name of revocationNames.getOrInsertComputed(certificate, revocationNamesOf)) {
+    const record = records.get(name);
+    if (record !== null) return storedIn(record);
+  }
   const key = keyOf(certificate);
   return key === undefined ? null : (parse(records).revokedByKey.get(key)?.[0] ?? null);
+}
+
+function revocationNamesOf(certificate: StoredCertificate): readonly string[] {
+  return [...certificateIds(certificate), ...serialForms(certificate)].map((name) => revokedRecordPrefix + name);
 }
 
 /** Each certificate once. A certificate may have been added after its revocation, and then tells more about it. */
