@@ -3,6 +3,7 @@ import "./reflect_polyfill.ts";
 import type { Extension, JsonAttributeObject, Name, PublicKey } from "@peculiar/x509";
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
+import { BoundedMap } from "../../lib/bounded_map.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { datedSerial } from "./issue_time.ts";
 import { newPrivateKey, publicKeyOf } from "./keys.ts";
@@ -132,16 +133,29 @@ interface UnsignedCertificate {
   readonly serial?: string | undefined;
 }
 
+interface Issuer {
+  readonly name: Name;
+  readonly keyIdentifier: Extension;
+}
+
+/** By the certificate of the CA. The library takes milliseconds to parse one, and a node signs with two CAs at most. */
+const issuers = new BoundedMap<string, Promise<Issuer>>(2);
+
 async function sign(ca: KeyPair, unsigned: UnsignedCertificate): Promise<string> {
+  const { name, keyIdentifier } = await issuers.getOrInsertComputed(ca.cert, issuerOf);
+  return signAs(name, ca.key, { ...unsigned, extensions: [...unsigned.extensions, keyIdentifier] });
+}
+
+async function issuerOf(cert: string): Promise<Issuer> {
   const x509 = await loadLibrary();
-  const issuer = new x509.X509Certificate(ca.cert);
+  const issuer = new x509.X509Certificate(cert);
   // Verifiers match this against the CA's own key identifier, which other tools compute differently (RFC 5280 §4.2.1.2).
-  const issuerKeyId = issuer.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
-  const issuerKey =
-    issuerKeyId === undefined
+  const keyId = issuer.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
+  const keyIdentifier =
+    keyId === undefined
       ? await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey)
-      : new x509.AuthorityKeyIdentifierExtension(issuerKeyId);
-  return signAs(issuer.subjectName, ca.key, { ...unsigned, extensions: [...unsigned.extensions, issuerKey] });
+      : new x509.AuthorityKeyIdentifierExtension(keyId);
+  return { name: issuer.subjectName, keyIdentifier };
 }
 
 /** A key from another tool may be RSA, ECDSA or Ed25519. */
