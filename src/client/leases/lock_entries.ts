@@ -118,8 +118,8 @@ export function entryKey(
  * The number of holders that an entry allows. Null for the mutex of an etcd client.
  * Format (0.7.0): also null for an entry with a custom value.
  */
-export function recordedHolders(entry: LockKey): number | null {
-  return readEntry(entry).limit;
+export function recordedHolders({ key, value }: LockKey): number | null {
+  return limitOf(key, ownerFields(value));
 }
 
 /** The name of the lock whose queue contains `key`, or whose prefix it is; null if there is none. */
@@ -173,36 +173,42 @@ const timeMax = 8.64e15;
 function readEntry({ key, value, createRevision, lease }: LockKey): { entry: LockEntry; limit: number | null } {
   const fields = ownerFields(value);
   const text = (name: string): string | null => {
-    const field = fields?.get(name);
+    const field = fields?.[name];
     return typeof field === "string" && field !== "" ? field : null;
-  };
-  const positive = (name: string, max = timeMax): number | null => {
-    const field = fields?.get(name);
-    return typeof field === "number" && Number.isInteger(field) && field > 0 && field <= max ? field : null;
   };
   const entry = {
     key,
     token: createRevision,
     lease,
     host: text("host"),
-    pid: positive("pid"),
+    pid: positive(fields?.["pid"], timeMax),
     user: text("user"),
     command: text("command"),
-    since: positive("since"),
+    since: positive(fields?.["since"], timeMax),
     value: fields === null && value !== "" ? value : null,
   };
-  const [, inKey] = /^[^/]+\/holders-(\d+)\/\d+$/.exec(key.slice(lockPrefix.length)) ?? [];
-  return { entry, limit: inKey === undefined ? positive("holders", Number.MAX_SAFE_INTEGER) : Number(inKey) };
+  return { entry, limit: limitOf(key, fields) };
+}
+
+type OwnerFields = Readonly<Record<string, unknown>>;
+
+function limitOf(key: string, fields: OwnerFields | null): number | null {
+  const inKey = /^[^/]+\/holders-(\d+)\/\d+$/.exec(key.slice(lockPrefix.length))?.[1];
+  return inKey === undefined ? positive(fields?.["holders"], Number.MAX_SAFE_INTEGER) : Number(inKey);
+}
+
+function positive(field: unknown, max: number): number | null {
+  return typeof field === "number" && Number.isInteger(field) && field > 0 && field <= max ? field : null;
 }
 
 /** Null unless `value` describes a client: an object with at least `host` and a numeric `pid`. */
-function ownerFields(value: string): ReadonlyMap<string, unknown> | null {
+function ownerFields(value: string): OwnerFields | null {
   let parsed: unknown;
   try {
     parsed = JSON.parse(value);
   } catch {
     return null; // any value is allowed
   }
-  const fields = new Map<string, unknown>(typeof parsed === "object" && parsed !== null ? Object.entries(parsed) : []);
-  return fields.has("host") && typeof fields.get("pid") === "number" ? fields : null;
+  if (typeof parsed !== "object" || parsed === null) return null;
+  return "host" in parsed && "pid" in parsed && typeof parsed.pid === "number" ? parsed : null;
 }

@@ -5,6 +5,8 @@ import { utf8Text } from "../../lib/key_text.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import type { LockKey } from "./lock_entries.ts";
 
+const utf8 = new TextDecoder();
+
 /** The options of `locks`. */
 export interface LocksOptions extends CallOptions {
   /** Lists only this lock, which needs no permission on other locks. Default: all locks. */
@@ -22,5 +24,5 @@ export async function readLockKeys(
 
 /** Converts a stored key for lock_entries.ts. */
 export function lockKeyOf({ key, value, createRevision, lease }: KeyValue): LockKey {
-  return { key: new TextDecoder().decode(key), value: utf8Text(value) ?? "", createRevision, lease };
+  return { key: utf8.decode(key), value: utf8Text(value) ?? "", createRevision, lease };
 }
