@@ -1,5 +1,6 @@
 /** The list of client certificates over time: expiry, its limits, and the renewals on a host. */
 import { expect, test } from "bun:test";
+import { generateKeyPairSync } from "node:crypto";
 import { parseSerial } from "../../src/net/tls/serial_number.ts";
 import { initializeCluster } from "../../src/server/managed/initialize.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
@@ -10,6 +11,7 @@ import { RevokedCertificates } from "../../src/service/access/revoked_certificat
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { adoptionChanges } from "../../src/service/join/ca_adoption.ts";
 import { finishRotation, rotateCa } from "../../src/service/join/ca_rotation.ts";
+import { x509Cryptography } from "../../src/service/join/cryptography.ts";
 import { authorityIn, caRecord } from "../../src/service/join/join_records.ts";
 import { scrapeMetrics } from "../../src/service/metrics/scrape.ts";
 import { SimCryptography } from "../../src/sim/whole/certificates/cryptography.ts";
@@ -66,6 +68,27 @@ test.each([
   ["", null],
 ])("the serial number %j is read as %p", (text, serial) => {
   expect(parseSerial(text)?.hexadecimal.serial ?? null).toBe(serial);
+});
+
+test("a public key has the id of its certificate, and each CA signs as itself", async () => {
+  const { newAuthority, publicKeyOf, signPublicKey, idOfPublicKey, keyIdOf, hasSigned } = x509Cryptography;
+  const cas = [await newAuthority("a"), await newAuthority("a")];
+  const validity = { from: new Date(0), until: new Date(dayMs) };
+  const generated = [
+    generateKeyPairSync("ec", { namedCurve: "P-384" }),
+    generateKeyPairSync("ed25519"),
+    generateKeyPairSync("rsa", { modulusLength: 1024 }),
+  ].map(({ publicKey }) => publicKey.export({ type: "spki", format: "pem" }));
+  const compressed = `-----BEGIN PUBLIC KEY-----
+MDkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDIgADaxfR8uEsQkf4vOblY6RA8ncDfYEt
+6zOg9KE5RdiYwpY=
+-----END PUBLIC KEY-----`;
+  for (const [at, key] of [...generated, compressed].map(publicKeyOf).entries()) {
+    const ca = cas[at % 2];
+    const cert = await signPublicKey(ca, key, { kind: "client", subject: { commonName: "ada" }, validity });
+    expect(idOfPublicKey(key)).toBe(keyIdOf(cert));
+    expect(hasSigned(ca.cert, cert)).toBe(true);
+  }
 });
 
 test("an expired certificate leaves the list, and the next addition deletes its record", () =>

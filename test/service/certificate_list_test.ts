@@ -10,6 +10,7 @@ import { changeRecords } from "../../src/service/cluster/records.ts";
 import { holdersOf } from "../../src/service/join/ca_holders.ts";
 import { caRecord, requireAuthority } from "../../src/service/join/join_records.ts";
 import { examinationOf } from "../cli/reports.ts";
+import { rejection } from "../helpers/errors.ts";
 import { lifetimeMs, withOwnCa } from "./renewal_scene.ts";
 
 async function rowsOf({ list, world }): Promise<readonly string[]> {
@@ -130,4 +131,13 @@ test("an issue serializes only its own record, however long the list is", () =>
     const few = await serializedInIssue();
     for (let count = 0; count < 30; count++) await issue();
     expect(await serializedInIssue()).toBe(few);
+  }));
+
+test("a repeated request is signed once, and a refused one is not signed", () =>
+  withOwnCa(async ({ issue, cryptography }) => {
+    const request = { public_key: cryptography.publicKeyOf((await issue()).key) };
+    using sign = spyOn(cryptography, "signPublicKey");
+    await issue(request);
+    expect((await rejection(issue({ ...request, user: "root" }))).message).toContain("the key belongs to another");
+    expect(sign).toHaveBeenCalledTimes(1);
   }));

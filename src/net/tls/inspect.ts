@@ -1,7 +1,7 @@
 /**
  * Extracts the subject, usages and validity of certificates as plain values, for checks, errors and `proa cert show`.
  */
-import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { createHash, createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readJsonText } from "../../lib/json.ts";
 import { forShell, quoteWord } from "../../lib/shell_quote.ts";
 import { tlsError, splitPem } from "./pem.ts";
@@ -46,9 +46,14 @@ export function keyIdOf(pem: string): string {
 }
 
 /** Like {@link keyIdOf}, for a parsed certificate. */
-export function keyIdIn({ publicKey }: X509Certificate): string {
+export function keyIdIn({ publicKey }: Pick<X509Certificate, "publicKey">): string {
   const key = publicKey.export({ type: "spki", format: "der" });
   return createHash("sha256").update(key).digest("hex").slice(0, 32);
+}
+
+/** The {@link keyIdOf} of any certificate for this public key in PEM. */
+export function idOfPublicKey(pem: string): string {
+  return keyIdIn({ publicKey: createPublicKey(pem) });
 }
 
 /** Whether the key of `signer` has signed `certificate`, whatever their names and extensions. */

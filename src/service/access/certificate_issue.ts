@@ -67,13 +67,12 @@ async function tryToIssue(call: Call, request: Json<"certificateRequest">): Prom
   const signedAt = wholeSeconds(context.platform.wallTime());
   const lifetimeMs = wholeSeconds(Math.min(requestedMs, ca.expiresAt - signedAt));
   const grant = { name, publicKey: checkedPublicKey(context, request.public_key), signedAt, lifetimeMs };
-  const first = await signClient(context, grant);
-  const keyId = cryptography.keyIdOf(first);
+  const keyId = cryptography.idOfPublicKey(grant.publicKey);
   const [earlier, other] = recordsOfKey(records, keyId);
   if (earlier !== undefined && (other !== undefined || !isIssuedTo(name, earlier)))
     throw invalidRequest(action, "the key belongs to another or a revoked certificate", "generate a new key");
-  const leaf = earlier === undefined ? first : await signClient(context, { ...grant, firstSerial: earlier.serial });
-  const identity = cryptography.identityOf(first);
+  const leaf = await signClient(context, { ...grant, firstSerial: earlier?.serial });
+  const identity = cryptography.identityOf(leaf);
   assert(identity !== null, "a new certificate is unreadable");
   const record: StoredCertificate = {
     ...(earlier === undefined

@@ -6,6 +6,7 @@ import { chainLeadsTo, hasSigned } from "../../net/tls/checks.ts";
 import {
   type CertificateDetails,
   certificateDetails,
+  idOfPublicKey,
   keyIdOf,
   parseCertificate,
   parseKey,
@@ -26,6 +27,7 @@ export interface CertificateIdentity
 /** Certificates and keys are PEM text. A corrupt text causes TLS_FAILED, which names `path` as its source. */
 export interface Cryptography {
   readonly keyIdOf: typeof keyIdOf;
+  readonly idOfPublicKey: typeof idOfPublicKey;
   readonly fingerprintOf: typeof fingerprintOf;
   readonly chainLeadsTo: typeof chainLeadsTo;
   readonly newPrivateKey: typeof newPrivateKey;
@@ -49,6 +51,7 @@ const loadIssuer = () => import("../../net/tls/issue.ts");
 
 export const x509Cryptography: Cryptography = {
   keyIdOf,
+  idOfPublicKey,
   fingerprintOf,
   chainLeadsTo,
   newPrivateKey,

@@ -31,6 +31,7 @@ export class SimCryptography implements Cryptography {
   readonly newPrivateKey = (): string => `private-key-${++this.keys}`;
   readonly publicKeyOf = (key: string): string => key.replace("private-", "");
   readonly keyIdOf = (cert: string): string => this.parse(cert).publicKey;
+  readonly idOfPublicKey = (publicKey: string): string => publicKey;
   readonly publicKeyIn = ({ chain: [leaf = ""] }: Pick<ClientCertificate, "chain">): string => this.keyIdOf(leaf);
   readonly fingerprintOf = (cert: string): string => createHash("sha256").update(cert).digest("hex");
 
