@@ -22,11 +22,16 @@ export function lastOfEachUser<C extends Lifetime>(
     candidates.toSorted((a, b) => b.expiresAt - a.expiresAt),
     ({ name }) => name,
   );
-  return certificates.filter((one) => byUser.get(one.name)?.some((next) => succeeds(next, one, now)) !== true);
+  return certificates.filter((one) => !hasSuccessor(one, byUser.get(one.name) ?? [], now));
 }
 
-function succeeds(next: Lifetime, { expiresAt, isUnverified }: Lifetime, now: number): boolean {
-  if ((next.validFrom ?? 0) > Math.max(expiresAt, now)) return false;
-  if (next.isUnverified === true && isUnverified !== true) return false;
-  return next.expiresAt >= expiresAt + successorLeadMsMin || (expiresAt < now && now <= next.expiresAt);
+/** `candidates` have the latest expiry first. */
+function hasSuccessor({ expiresAt, isUnverified }: Lifetime, candidates: readonly Lifetime[], now: number): boolean {
+  const expiryMin = Math.min(expiresAt + successorLeadMsMin, expiresAt < now ? now : Infinity);
+  for (const next of candidates) {
+    if (next.expiresAt < expiryMin) return false;
+    const startsInTime = (next.validFrom ?? 0) <= Math.max(expiresAt, now);
+    if (startsInTime && (next.isUnverified !== true || isUnverified === true)) return true;
+  }
+  return false;
 }

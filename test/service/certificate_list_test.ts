@@ -1,6 +1,7 @@
 /** The list shows a certificate as ended only if the cluster neither accepts nor renews it. */
 import { expect, spyOn, test } from "bun:test";
 import { certificateRows, expiringIn } from "../../src/api/certificate_list.ts";
+import { lastOfEachUser } from "../../src/api/certificate_successors.ts";
 import { certificateFindings } from "../../src/doctor/checks/certificates.ts";
 import { withoutSuccessor } from "../../src/service/access/certificate_expiry.ts";
 import { newestSerialOf } from "../../src/service/access/certificate_json.ts";
@@ -141,3 +142,16 @@ test("a repeated request is signed once, and a refused one is not signed", () =>
     expect((await rejection(issue({ ...request, user: "root" }))).message).toContain("the key belongs to another");
     expect(sign).toHaveBeenCalledTimes(1);
   }));
+
+test("certificates of one user that expire together are not compared in pairs", () => {
+  let reads = 0;
+  const certificates = Array.from({ length: 500 }, (_, at) => ({
+    name: "shop",
+    get expiresAt() {
+      reads++;
+      return 1e9 - at;
+    },
+  }));
+  expect(lastOfEachUser(certificates, certificates, 0)).toHaveLength(500);
+  expect(reads).toBeLessThan(500 * 25);
+});
