@@ -43,7 +43,7 @@ async function compareWrites(): Promise<void> {
 
 async function compareReads(): Promise<void> {
   const endpoints = cluster.endpoint(await cluster.leader());
-  const runs = new Map(["--count", "--search password"].map((flags) => [flags, new Array<readonly number[]>()]));
+  const runs = new Map(["--keys-only", "--search password"].map((flags) => [flags, new Array<readonly number[]>()]));
   for (let round = 0; round < 5; round++) {
     for (const [flags, all] of runs) {
       const [startedAt, latencies] = [performance.now(), new Array<number>()];
