@@ -18,7 +18,7 @@ export async function allCommands(): Promise<readonly Command[]> {
   return (await import("./index.ts")).commands;
 }
 
-/** The command that `argv` names without an alias, if its group is one that scripts call in loops. */
+/** The command that `argv` names without an alias, if scripts call its group in loops, or if the group starts a node. */
 export async function dailyCommandIn(argv: readonly string[]): Promise<Command | undefined> {
   const words = withoutLeadingOptions(argv);
   return commandNamedIn(words, await dailyGroup(words[0]));
@@ -36,6 +36,10 @@ async function dailyGroup(word: string | undefined): Promise<readonly Command[]>
       return (await import("./lock/commands.ts")).lockCommands;
     case "wait":
       return (await import("./wait/commands.ts")).waitCommands;
+    case "node":
+      return (await import("./node/commands.ts")).nodeCommands;
+    case "etcd":
+      return (await import("./etcd/commands.ts")).etcdCommands;
     default:
       return [];
   }

@@ -99,6 +99,8 @@ test("a daily line means the same with its own declaration as with the whole tab
     "lock list --ttl 5s -- terraform --plan",
     "--space lock wait key ready --gone",
     "wait ready",
+    "--json node start --data node --existing",
+    "etcd --name node -data-dir etcd",
   ]) {
     const argv = splitWords(line);
     const daily = await dailyCommandIn(argv);
