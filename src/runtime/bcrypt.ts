@@ -19,6 +19,7 @@ export async function matchesBcrypt(password: string, hash: string): Promise<boo
 }
 
 export async function compareInWorker(password: string, hash: string): Promise<boolean> {
+  // bun-ignore TS100082 Bun never calls this function
   const { Worker } = await import("node:worker_threads");
   const workerData = { library: libraryUrl(), password, hash };
   const worker = new Worker(workerSource, { eval: true, workerData });

@@ -30,6 +30,7 @@ function isRequireStub(): boolean {
 
 /** Other modules are either in the bundle or optional. */
 function requireBuiltin(name: string): object {
+  // bun-ignore TS100064 the executable has a real `require`, and never calls this function
   const builtin = process.getBuiltinModule(name);
   if (builtin !== undefined) return builtin;
   throw Object.assign(new Error(`Cannot find module '${name}'`), { code: "MODULE_NOT_FOUND" });

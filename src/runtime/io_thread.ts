@@ -26,6 +26,7 @@ export class IoThread {
       const { Worker } = process.getBuiltinModule("node:worker_threads");
       // Node.js would otherwise create `process.stdout` and `process.stderr`, which makes their pipes non-blocking.
       const options = { eval: threadEntry.path === null, execArgv: [], stdout: true, stderr: true };
+      // bun-ignore TS100082 in the executable, the thread starts from the entry point
       new Worker(threadEntry.path ?? `(${String(serveIo)})()`, { ...options, workerData })
         .on("error", () => undefined)
         .unref();

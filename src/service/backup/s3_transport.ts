@@ -205,7 +205,8 @@ export function isExempt({ host, port }: { readonly host: string; readonly port:
     .some((entry) => {
       const [, network = "", bits] = /^(.+)\/(\d{1,3})$/.exec(entry) ?? [];
       if (bits !== undefined) return isInNetwork(name, network, Number(bits));
-      const pattern = entry.replace(new RegExp(`:${port}$`), "").replace(/^\*?\.|^\[|\]$/g, "");
+      const withoutPort = entry.endsWith(`:${port}`) ? entry.slice(0, entry.lastIndexOf(":")) : entry;
+      const pattern = withoutPort.replace(/^\*?\.|^\[|\]$/g, "");
       return entry === "*" || name === pattern || name.endsWith(`.${pattern}`);
     });
 }

@@ -150,6 +150,7 @@ function allowsName(names: JsonSchema, name: string): boolean {
 /** JSON Schema drops the flags of a pattern, so the test is lenient. */
 function mayMatch(pattern: string, name: string): boolean {
   try {
+    // bun-ignore TS100058 the pattern comes from a schema
     return new RegExp(pattern).test(name) || new RegExp(pattern, /\\[pu]\{/i.test(pattern) ? "iu" : "i").test(name);
   } catch (error) {
     if (error instanceof SyntaxError) return true;
