@@ -11,7 +11,6 @@ import {
   chmodSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -20,7 +19,6 @@ import {
   writeFileSync,
 } from "node:fs";
 import { isBuiltin } from "node:module";
-import { tmpdir } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isMachO, signAdHoc, signatureFault } from "./code_signature.ts";
@@ -28,6 +26,8 @@ import { executableNotices, moduleNotices, ownLicense } from "./licenses/product
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
+/** An executable that is compiled ahead of time contains this path, so it must not vary. */
+const licenseFolder = "dist/licenses";
 /** How long to wait for another process that is building: a build takes about a minute of CPU time. */
 const lockTimeoutMs = 30 * 60_000;
 
@@ -151,23 +151,20 @@ interface Compilation {
  * not. Throws if the compiler fails, or a {@link SigningError}.
  */
 export function compile({ mode, target, outfile, flags = [] }: Compilation): string | null {
-  // An asset inside the project would keep its path in the executable. One outside keeps only its name.
-  const assets = mkdtempSync(join(tmpdir(), "proa-licenses-"));
-  try {
-    // An executable for the JIT embeds its source map, so the separate file is discarded.
-    return replaceFile(outfile, (built) => {
-      runCompiler(outfile, [...compilerArguments(mode, target, built), ...licenseAssets(assets), ...flags]);
-    });
-  } finally {
-    rmSync(assets, { recursive: true });
-  }
+  // An executable for the JIT embeds its source map, so the separate file is discarded.
+  return replaceFile(outfile, (built) => {
+    runCompiler(outfile, [...compilerArguments(mode, target, built), ...licenseAssets(), ...flags]);
+  });
 }
 
-/** Writes the licences to `directory`, and returns the flags that embed them. Only `proa version --licenses` reads them. */
-function licenseAssets(directory: string): string[] {
+/** Writes the licences, and returns the flags that embed them. Only `proa version --licenses` reads them. */
+function licenseAssets(): string[] {
+  mkdirSync(join(root, licenseFolder), { recursive: true });
   return Object.entries({ LICENSE: ownLicense(), THIRD_PARTY_NOTICES: executableNotices() }).map(([name, text]) => {
-    writeFileSync(join(directory, name), text);
-    return `--asset=${join(directory, name)}`;
+    const path = join(root, licenseFolder, name);
+    writeFileSync(`${path}.${process.pid}`, text);
+    renameSync(`${path}.${process.pid}`, path); // a release may be building at the same time
+    return `--asset=${path}`;
   });
 }
 
@@ -237,7 +234,12 @@ const modeFlags: Readonly<Record<Mode, readonly string[]>> = {
   aot: [
     "--aot",
     "--trim",
-    "--root=.", // modules keep their paths in the project, and assets lie at its root
+    "--root=.", // modules and assets keep their paths in the project
+    `--define=PROA_LICENSES="../../${licenseFolder}/"`, // relative to cli/commands/version.ts
+    // Each of these would make the compiler keep every API of Bun; `--explain=trim` lists such causes.
+    "--define=process.env.TEST_PROA_COVERAGE_FILE=undefined", // reads require.cache
+    "--define=process.type=undefined", // these two select the code for browsers in the package debug
+    "--define=process.__nwjs=undefined",
   ],
   // Only an official release of Bun can be trimmed, and this mode must also work with a relinked one.
   jit: [

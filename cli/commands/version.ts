@@ -39,10 +39,13 @@ export function printVersion(request: { readonly licenses?: boolean }, { runtime
 /** scripts/build.ts appends this function to dist/proa.mjs. It returns LICENSE and THIRD_PARTY_NOTICES. */
 declare const bundledLicenses: (() => readonly string[]) | undefined;
 
-/** The paths of those two files, relative to this code: in the executables with and without a JIT, and in the npm package. */
+/** scripts/build.ts defines the folder of those two files in an executable that is compiled ahead of time. */
+declare const PROA_LICENSES: string | undefined;
+const embedded = typeof PROA_LICENSES === "string" ? PROA_LICENSES : "";
+
+/** The paths of those two files, relative to this code: in the executable, and in the npm package. */
 const licensePaths = [
-  ["LICENSE", "THIRD_PARTY_NOTICES"],
-  ["../../LICENSE", "../../THIRD_PARTY_NOTICES"],
+  [`${embedded}LICENSE`, `${embedded}THIRD_PARTY_NOTICES`],
   ["../../../LICENSE", "../THIRD_PARTY_NOTICES"],
 ];
 

@@ -52,6 +52,6 @@ testPosix("a build that cannot be signed fails, and keeps the previous executabl
     expect(failed.stderr).toMatch(/^Cannot sign .*proa: it has no place for a signature\n$/m);
     expect(failed.status).toBe(1);
     expect(fs.readFileSync(join(home, "dist/proa")).equals(signedFile())).toBe(true);
-    expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa"]);
+    expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "licenses", "proa"]);
   }),
 );

@@ -90,7 +90,13 @@ test("concurrent builds compile the executable once, and only a change of a sour
     fs.writeFileSync(join(home, "src", "other.ts"), "// changed");
     await build();
     expect(await saidBy(home)).toEqual({ ...silent, version: `9.8.7+${revision}.dirty` });
-    expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa", "proa.inputs", "proa.meta.json"]);
+    expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([
+      ".build-lock",
+      "licenses",
+      "proa",
+      "proa.inputs",
+      "proa.meta.json",
+    ]);
   }));
 
 test("the Deno bundle is built next to the executable, reports its version and is directly executable", () =>
@@ -134,7 +140,7 @@ test("the executable loads no external code or settings, and survives a failed b
       expect(failed.stderr).toContain("./missing.ts");
     }
     expect(inodeOf(home)).toBe(before);
-    expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa", "proa.meta.json"]);
+    expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "licenses", "proa", "proa.meta.json"]);
   }));
 
 // macOS and Windows may need a new signature for the modified file.
