@@ -234,6 +234,7 @@ const modeFlags: Readonly<Record<Mode, readonly string[]>> = {
   aot: [
     "--aot",
     "--trim",
+    "--aot-harden=bounds-checks", // costs no measurable CPU time (docs/internals/design.md)
     "--no-compile-function-source", // stack traces keep their names and lines
     "--root=.", // modules and assets keep their paths in the project
     `--define=PROA_LICENSES="../../${licenseFolder}/"`, // relative to cli/commands/version.ts
