@@ -238,10 +238,6 @@ const modeFlags: Readonly<Record<Mode, readonly string[]>> = {
     "--no-compile-function-source", // stack traces keep their names and lines
     "--root=.", // modules and assets keep their paths in the project
     `--define=PROA_LICENSES="../../${licenseFolder}/"`, // relative to cli/commands/version.ts
-    // Each of these would make the compiler keep every API of Bun; `--explain=trim` lists such causes.
-    "--define=process.env.TEST_PROA_COVERAGE_FILE=undefined", // reads require.cache
-    "--define=process.type=undefined", // these two select the code for browsers in the package debug
-    "--define=process.__nwjs=undefined",
   ],
   // Only an official release of Bun can be trimmed, and this mode must also work with a relinked one.
   jit: [

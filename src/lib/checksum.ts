@@ -1,6 +1,7 @@
 /**
  * CRC-32 (the polynomial of zlib and Ethernet), used for all frames and log entries. Detects corruption, not forgery.
  */
+import process from "node:process";
 import type * as Zlib from "node:zlib";
 
 /** Loaded on first use, because node:zlib loads all of node:stream and most clients compute no checksum. */

@@ -1,5 +1,6 @@
 /** The descriptors that a log shares with other output of this process: stdout, stderr and `/dev/fd/N`. */
 import { type BigIntStats, fstatSync, statSync } from "node:fs";
+import process from "node:process";
 import { orNull } from "../lib/system_errors.ts";
 import { descriptorNamedBy } from "./descriptor_path.ts";
 import { nonBlockingWriter, type TryWrite } from "./non_blocking.ts";

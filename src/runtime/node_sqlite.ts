@@ -1,4 +1,5 @@
 /** The SQLite adapter for `node:sqlite`, used on Deno and Node.js. */
+import process from "node:process";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import type { SqliteDatabase, SqliteRow, SqliteParameter, SqliteStatement } from "./runtime.ts";
 import { copyRow, sqliteError } from "./sqlite_driver.ts";

@@ -4,6 +4,7 @@
  * operations, and the exit of Node.js. Where the system offers no other way, Bun and Deno write from a thread of their own.
  */
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
+import process from "node:process";
 import { onNode } from "../lib/on_node.ts";
 import { orNull } from "../lib/system_errors.ts";
 import { mayUseLinux, openCLibrary } from "./c_library.ts";

@@ -1,4 +1,5 @@
 /** The TLS options of a client. Node.js reuses its context, and would otherwise parse every trusted CA for each connection. */
+import process from "node:process";
 import type { ConnectionOptions, SecureContext } from "node:tls";
 import type { ClientMaterial } from "../net/tls/credentials.ts";
 import { matchesShortWildcard, shortWildcardFor } from "../lib/short_wildcard.ts";

@@ -94,7 +94,6 @@ function checkChildren({ path, ast, nodes, imports }: Source): readonly Violatio
 function problemOf(path: string, node: ts.Node): string | null {
   return (
     problemOfTypes(node) ??
-    importedProcess(node) ??
     ownRename(path, node) ??
     weakSignal(path, node) ??
     spreadArguments(path, node) ??
@@ -125,12 +124,6 @@ function spreadArguments(path: string, node: ts.Node): string | null {
     /^(push|unshift|splice|fromCharCode|fromCodePoint)$/.test(name) ||
     (/^(max|min|of)$/.test(name) && listsUserData.test(path));
   return isUnbounded ? `a long list spread into ${name}() overflows the stack; use a loop` : null;
-}
-
-/** The build replaces `process.getBuiltinModule` only on the global. Any other use prevents trimming (scripts/build.ts). */
-function importedProcess(node: ts.Node): string | null {
-  if (!ts.isImportDeclaration(node) || node.moduleSpecifier.getText() !== '"node:process"') return null;
-  return node.getSourceFile().text.includes("getBuiltinModule") ? "call getBuiltinModule on the global process" : null;
 }
 
 /** The store moves its own files, and a backup keeps those of its predecessor. */

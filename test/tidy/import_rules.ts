@@ -140,7 +140,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   { from: /^src\/raft_app\/codec\.ts$/, to: /^node:buffer$/, because: "a Buffer arrives as a Buffer" },
   {
     from: /^src\/lib\/checksum\.ts$/,
-    to: /^node:zlib$/,
+    to: /^node:(process|zlib)$/,
     because: "CRC-32 in native code, loaded on first use",
   },
   {

@@ -4,6 +4,7 @@
  */
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import process from "node:process";
 import { orNull } from "../../lib/system_errors.ts";
 import type { ClientMaterial } from "./credentials.ts";
 import { pemOf } from "./pem.ts";
