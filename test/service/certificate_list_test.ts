@@ -1,5 +1,5 @@
 /** The list shows a certificate as ended only if the cluster neither accepts nor renews it. */
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { certificateRows, expiringIn } from "../../src/api/certificate_list.ts";
 import { lastOfEachUser } from "../../src/api/certificate_successors.ts";
 import { certificateFindings } from "../../src/doctor/checks/certificates.ts";
@@ -121,26 +121,22 @@ test("during a rotation, the key of a host neither adds, prolongs nor removes a 
     expect(holders.map(({ machine }) => machine)).toEqual(["admin", "laptop"]);
   }));
 
-test("an issue serializes only its own record, however long the list is", () =>
-  withOwnCa(async ({ issue }) => {
-    const serializedInIssue = async () => {
-      using stringify = spyOn(JSON, "stringify");
-      await issue();
-      return stringify.mock.calls.filter(([value]) => value?.keyId !== undefined).length;
-    };
+test("an issue does not serialize the earlier records again", () =>
+  withOwnCa(async ({ issue, issued }) => {
+    for (let count = 0; count < 2; count++) await issue();
+    let serialized = 0;
+    Object.defineProperty(issued()[0], "toJSON", { value: () => ++serialized });
     await issue();
-    const few = await serializedInIssue();
-    for (let count = 0; count < 30; count++) await issue();
-    expect(await serializedInIssue()).toBe(few);
+    expect(serialized).toBe(0);
   }));
 
 test("a repeated request is signed once, and a refused one is not signed", () =>
   withOwnCa(async ({ issue, cryptography }) => {
     const request = { public_key: cryptography.publicKeyOf((await issue()).key) };
-    using sign = spyOn(cryptography, "signPublicKey");
+    const signed = cryptography.issued.size;
     await issue(request);
     expect((await rejection(issue({ ...request, user: "root" }))).message).toContain("the key belongs to another");
-    expect(sign).toHaveBeenCalledTimes(1);
+    expect(cryptography.issued.size - signed).toBe(1);
   }));
 
 test("certificates of one user that expire together are not compared in pairs", () => {
