@@ -12,7 +12,7 @@ import { orNull } from "../../../src/lib/system_errors.ts";
 import { DirectoryChanges } from "../../../src/runtime/directory_changes.ts";
 
 /** A name is a path below the root. The name of a directory ends with a slash, and that of the root is empty. */
-export class Layout {
+export class WrittenLayout {
   /** The keys that have a file. */
   private readonly files = new Map<string, KeyValue>();
   /** The number of those files below each directory. */
@@ -61,7 +61,7 @@ export class Layout {
     const unwanted: string[] = [];
     for (const name of deleted.map((item) => nameOf(item, prefix))) {
       if (name === null || !this.files.has(name)) return null;
-      if (!puts.has(name)) unwanted.push(...this.delete(name));
+      if (!puts.has(name)) for (const part of this.delete(name)) unwanted.push(part);
     }
     if (unwanted.some((name) => this.contested.has(foldOf(name)))) return null;
     this.items = items;
