@@ -1,7 +1,7 @@
 /**
- * The seeds of the release check: core and whole seeds on all cores. None may fail, and together they must reach every
- * mark, every route for keys and every method of the library. After a minimum of each kind, seeds run only while one of
- * those is missing. No seed starts after the deadline.
+ * The seeds of the release check: core and whole seeds in the executable, on all cores. None may fail, and together they
+ * must reach every mark, every route for keys and every method of the library. After a minimum of each kind, seeds run
+ * only while one of those is missing. No seed starts after the deadline.
  *
  *     bun scripts/seeds.ts [--seed FIRST] [--minutes N]
  *
@@ -49,7 +49,7 @@ for (const failure of failures) console.error(failure);
 process.exitCode = failures.length === 0 ? 0 : 7;
 
 async function runSeeds(): Promise<void> {
-  await using child = new SeedProcess();
+  await using child = new SeedProcess("executable");
   while (failures.length === 0 && performance.now() < minutes * 60_000) {
     const kind = started.whole / seedsMin.whole < started.core / seedsMin.core ? "whole" : "core";
     if (started[kind] >= seedsMin[kind] && missing.size === 0) return;

@@ -1,21 +1,13 @@
-/** Runs seeds of the simulator in a child process, which has its own engine settings and keeps its compiled code. */
-import { spawn } from "node:child_process";
+/** Runs seeds of the simulator in a child process, which has its own engine settings. */
+import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
+import type { Readable, Writable } from "node:stream";
 import { optionsOf } from "../../cli/commands/sim/request.ts";
-import type { PlanOverrides, RunResult } from "../../src/sim/mod.ts";
+import { type SeedRequest, type SeedResult, seedWorkerVariable } from "../../cli/commands/sim/seed_worker.ts";
+import { buildBinary } from "../build.ts";
 import { engineSettings } from "../engine_settings.mjs";
-
-export interface SeedRequest extends PlanOverrides {
-  readonly seed: number;
-  readonly isTraced?: boolean;
-}
-
-export interface SeedResult extends Omit<RunResult, "plan"> {
-  /** Empty without `isTraced`. */
-  readonly trace: readonly string[];
-}
 
 /** How many new seeds of each kind CI runs. */
 export const ciSeeds = { core: 100, whole: 32 } as const;
@@ -23,26 +15,49 @@ export const ciSeeds = { core: 100, whole: 32 } as const;
 /** A seed takes seconds, so this limit only ends an endless loop. Milliseconds. */
 const seedMsMax = 5 * 60_000;
 
+const programs = {
+  executable: { typed: "dist/proa", command: () => [buildBinary()] as const },
+  sources: {
+    typed: "npx bun cli/bun.ts",
+    command: () => [process.execPath, join(import.meta.dirname, "../../cli/bun.ts")] as const,
+  },
+};
+
 export class SeedProcess implements AsyncDisposable {
-  private readonly child = spawn(process.execPath, [join(import.meta.dirname, "worker.ts")], {
-    env: { ...process.env, ...engineSettings },
-    stdio: ["pipe", "pipe", "inherit"],
-  });
-  private readonly exited = new Promise((resolve) => this.child.on("exit", resolve));
-  private readonly lines = createInterface({ input: this.child.stdout })[Symbol.asyncIterator]();
+  private readonly child: ChildProcessByStdio<Writable, Readable, null>;
+  private readonly exited: Promise<unknown>;
+  private readonly lines: AsyncIterator<string>;
+
+  constructor(private readonly program: keyof typeof programs) {
+    const [path, ...before] = programs[program].command();
+    this.child = spawn(path, [...before, "sim"], {
+      env: { ...process.env, ...engineSettings, [seedWorkerVariable]: "1" },
+      stdio: ["pipe", "pipe", "inherit"],
+    });
+    this.exited = new Promise((resolve) => this.child.on("exit", resolve));
+    this.lines = createInterface({ input: this.child.stdout })[Symbol.asyncIterator]();
+  }
 
   /** Calls must not overlap. If the seed fails, rejects with the command that repeats it. */
   async run(request: SeedRequest): Promise<SeedResult> {
+    const result = await this.resultOf(request);
+    if (result?.failure === null) return result;
+    const reason = result?.failure.message ?? "the simulator crashed or did not end";
+    throw new Error(`Seed ${request.seed} failed: ${reason}\nrepeat: ${this.commandOf(request)}`);
+  }
+
+  /** Also resolves if the seed fails. Null if the process has ended. */
+  async resultOf(request: SeedRequest): Promise<SeedResult | null> {
     // A simulation in an endless loop cannot handle SIGTERM.
     const timer = setTimeout(() => this.child.kill("SIGKILL"), seedMsMax);
     this.child.stdin.write(`${JSON.stringify(request)}\n`);
     const line = await this.lines.next();
     clearTimeout(timer);
-    const result = line.done === true ? null : (JSON.parse(line.value) as SeedResult);
-    if (result?.failure === null) return result;
-    const reason = result?.failure.message ?? "the simulator crashed or did not end";
-    const command = ["npx bun cli/bun.ts sim --seed", request.seed, ...optionsOf(request)].join(" ");
-    throw new Error(`Seed ${request.seed} failed: ${reason}\nrepeat: ${command}`);
+    return line.done === true ? null : (JSON.parse(line.value) as SeedResult);
+  }
+
+  commandOf(request: SeedRequest): string {
+    return [programs[this.program].typed, "sim --seed", request.seed, ...optionsOf(request)].join(" ");
   }
 
   /** Waits for the exit, because only then does the CPU time of the child count for this process. */

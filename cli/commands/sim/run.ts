@@ -13,6 +13,7 @@ import {
   type SimSettings,
   type SimSummary,
 } from "./request.ts";
+import { seedWorkerVariable, serveSeeds } from "./seed_worker.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import {
   type FaultName,
@@ -32,6 +33,7 @@ const progressIntervalMs = 5000;
 const firstProgressMs = 1000;
 
 export async function simulate(request: SimRequest, context: Context): Promise<void> {
+  if (context.env[seedWorkerVariable] === "1") return serveSeeds();
   const { output } = context;
   const overrides = overridesOf(request);
   const range = rangeOf(request, output.mode);

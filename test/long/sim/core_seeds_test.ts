@@ -6,7 +6,7 @@ import { replay, shareProcess, surviveSeeds } from "../../sim/survive_seeds.ts";
 const child = shareProcess();
 
 test(
-  "the core survives new seeds",
+  "the core survives new seeds, with equal traces in the executable and the sources",
   async () => {
     const floors = { applied: 20, answered: 10, elections: 1.2, crashes: 1, changes: 1 };
     const results = await surviveSeeds(child, { count: ciSeeds.core, isWhole: false }, floors);

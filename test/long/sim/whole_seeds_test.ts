@@ -10,7 +10,7 @@ import { replay, shareProcess, surviveSeeds } from "../../sim/survive_seeds.ts";
 const child = shareProcess();
 
 test(
-  "whole nodes survive new seeds, which make every write of the library and name what they have not reached",
+  "whole nodes survive new seeds, with equal traces in the executable and the sources, and make every write of the library",
   async () => {
     const floors = { applied: 10, answered: 10, elections: 1, crashes: 0.5 };
     const results = await surviveSeeds(child, { count: ciSeeds.whole, isWhole: true }, floors);
