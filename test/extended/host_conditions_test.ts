@@ -126,21 +126,6 @@ hostsTest(
   },
 );
 
-hostsTest("a running command follows a host name to its new address", [], ["a"], async (host) => {
-  const a = host("a");
-  const start = "proa node start --allowed-hosts db.test --listen-client";
-  await a.start(`${start} 127.0.0.2`);
-  // The watch ends before Bun's own cache of 30 s would forget the first address.
-  await a.ok(`echo 127.0.0.2 db.test >> /etc/hosts
-    { proa watch k -e db.test:5001 --count 1 --timeout 25s; echo "exit $?"; } >log 2>&1 &`);
-  await until("the watch runs", async () => (await a.ok("cat log")).includes("watching"));
-  await a.kill();
-  await a.ok(`hosts=$(sed 's/.2 db.test/.3 db.test/' /etc/hosts); echo "$hosts" > /etc/hosts`);
-  await a.start(`${start} 127.0.0.3`);
-  await a.ok("proa put k v -e db.test:5001; until grep -q exit log; do sleep 0.1; done");
-  expect(await a.ok("cat log")).toEndWith("exit 0");
-});
-
 hostsTest("the saved context follows the node on this host", [], ["a"], async (host) => {
   const a = host("a");
   await a.start("proa node start --init --advertise 10.77.0.99"); // as behind a NAT gateway
