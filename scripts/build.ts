@@ -16,6 +16,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { isBuiltin } from "node:module";
@@ -163,6 +164,7 @@ function licenseAssets(): string[] {
   return Object.entries({ LICENSE: ownLicense(), THIRD_PARTY_NOTICES: executableNotices() }).map(([name, text]) => {
     const path = join(root, licenseFolder, name);
     writeFileSync(`${path}.${process.pid}`, text);
+    utimesSync(`${path}.${process.pid}`, 0, 0); // the executable records the time of an asset
     renameSync(`${path}.${process.pid}`, path); // a release may be building at the same time
     return `--asset=${path}`;
   });

@@ -99,6 +99,16 @@ test("concurrent builds compile the executable once, and only a change of a sour
     ]);
   }));
 
+test("builds in two folders are identical", async () => {
+  const hashes: unknown[] = [];
+  for (let count = 0; count < 2; count++)
+    await inSources(async (home, build) => {
+      await build();
+      hashes.push(Bun.hash(fs.readFileSync(join(home, "dist", "proa"))));
+    });
+  expect(hashes[1]).toBe(hashes[0]);
+});
+
 test("the Deno bundle is built next to the executable, reports its version and is directly executable", () =>
   inSources(async (home, build) => {
     const together: readonly Finished[] = await Promise.all([build("module"), build("module")]);
