@@ -17,7 +17,7 @@ export const hasDeno = existsSync(deno);
 /** What is run in place of a program that was built: made once in this process. */
 const made = new Map<string, string>();
 
-proaBinary(); // a build takes seconds, so it runs before the time limit of any test starts
+proaBinary(); // a build can take a minute, so it runs before the time limit of any test starts
 
 /** The path of the program, as it was built from the sources when this process started. Its name is `proa`. */
 export function proaBinary(): string {
