@@ -106,6 +106,9 @@ export interface KeyValueStore {
   readonly responses: Pick<Sessions, "bytes" | "evictionToFit">;
   /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
+  /** The fields `data` and `history` of {@link memory}, which is too expensive for each request. */
+  readonly dataBytes: number;
+  readonly historyBytes: number;
   /** The changes of keys since the store was created or loaded. For metrics only: replicas differ in them. */
   readonly changeCounts: Readonly<Record<"puts" | "deletes" | "leasedDeletes", number>>;
   /**

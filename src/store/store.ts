@@ -161,6 +161,14 @@ export class Store implements KeyValueStore {
     return this.state.sessions;
   }
 
+  get dataBytes(): number {
+    return (this.restoring ?? this.state).keys.dataBytes;
+  }
+
+  get historyBytes(): number {
+    return (this.restoring ?? this.state).keys.history.bytes;
+  }
+
   get memory(): StoreMemory {
     const { dataBytes, largeDataBytes, versions, history, table } = (this.restoring ?? this.state).keys;
     const large = this.storage?.segments.isEnabled === true ? versions.large : null;

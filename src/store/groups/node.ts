@@ -214,7 +214,6 @@ export class Node implements NodeService {
     const { raft, machine, ready } = this.groupOf(group);
     const { role, term, leader, isRemoved } = raft.view;
     const { store } = machine;
-    const { memory } = store;
     const isInService = this.health.outOfService === null && this.floorObstacle === null;
     return {
       role: role.kind,
@@ -228,8 +227,8 @@ export class Node implements NodeService {
       removed: isRemoved,
       awaitsRefill: raft.view.floor !== null,
       level: store.level,
-      bytes: memory.data,
-      historyBytes: memory.history,
+      bytes: store.dataBytes,
+      historyBytes: store.historyBytes,
     };
   }
 
