@@ -1,16 +1,19 @@
 /** Reads untrusted bytes in the format of {@link ByteWriter}. Malformed input throws {@link CorruptError}. */
+import { assert } from "./assert.ts";
 import { CorruptError } from "./errors.ts";
+import type { Int32 } from "./int32.ts";
 
 /**
  * Avoids `DataView`. Creating one costs more than reading most messages, and once an offset has been a floating-point
  * number, JavaScriptCore deoptimizes at every read for the life of the process.
  */
 export class ByteReader {
-  private offset = 0;
-  private end: number;
+  private offset: Int32 = 0;
+  private end: Int32;
 
   constructor(private readonly source: Uint8Array) {
-    this.end = source.length;
+    this.end = source.length | 0;
+    assert(this.end === source.length, "a reader was given 2 GiB or more");
   }
 
   get position(): number {
@@ -18,7 +21,7 @@ export class ByteReader {
   }
 
   get remaining(): number {
-    return this.end - this.offset;
+    return (this.end - this.offset) | 0;
   }
 
   u8(): number {
@@ -26,8 +29,9 @@ export class ByteReader {
   }
 
   u16(): number {
+    const { source } = this;
     const at = this.advance(2);
-    return ((this.source[at] ?? 0) << 8) | (this.source[at + 1] ?? 0);
+    return ((source[at] ?? 0) << 8) | (source[at + 1] ?? 0);
   }
 
   u32(): number {
@@ -38,7 +42,7 @@ export class ByteReader {
   u53(): number {
     const at = this.advance(8);
     const high = u32At(this.source, at);
-    const low = u32At(this.source, at + 4);
+    const low = u32At(this.source, (at + 4) | 0);
     if (high === 0) return low;
     if (high >= 0x20_0000) throw new CorruptError("an integer of 2^53 or more");
     return high * 0x1_0000_0000 + low;
@@ -46,13 +50,13 @@ export class ByteReader {
 
   /** A view of the next `length` bytes: no copy, so it lives as long as the source. */
   bytes(length: number): Uint8Array {
-    return this.source.subarray(this.advance(length), this.offset);
+    return this.source.subarray(this.advance(toLength(length)), this.offset);
   }
 
   /** A reader of the next `length` bytes, whose positions continue those of this one. Cheaper than a view. */
   section(length: number): ByteReader {
     const section = new ByteReader(this.source);
-    section.offset = this.advance(length);
+    section.offset = this.advance(toLength(length));
     section.end = this.offset;
     return section;
   }
@@ -60,7 +64,7 @@ export class ByteReader {
   /** Whether the next bytes equal `expected`. Skips that many bytes either way. */
   skipIf(expected: Uint8Array): boolean {
     const { length } = expected;
-    const start = this.advance(length);
+    const start = this.advance(toLength(length));
     for (let i = 0; i < length; i++) if (this.source[start + i] !== expected[i]) return false;
     return true;
   }
@@ -77,23 +81,34 @@ export class ByteReader {
 
   /** Skips the next `length` bytes. */
   skip(length: number): void {
-    this.advance(length);
+    this.advance(toLength(length));
   }
 
   /** Skips `bytes` and returns their start offset. */
-  private advance(bytes: number): number {
+  private advance(bytes: Int32): Int32 {
     const start = this.offset;
-    const end = start + bytes;
-    if (end > this.end) throw new CorruptError("truncated");
-    this.offset = end >>> 0; // keeps the offset an integer for the JIT, even if `bytes` is a float
+    if (bytes > ((this.end - start) | 0)) throw truncated();
+    this.offset = (start + bytes) | 0;
     return start;
   }
 }
 
+/** Throws for a length that no source can have. */
+function toLength(length: number): Int32 {
+  const exact = length | 0;
+  if (exact !== length || exact < 0) throw truncated();
+  return exact;
+}
+
+function truncated(): CorruptError {
+  return new CorruptError("truncated");
+}
+
 /** Reads the u32 at `offset` without a reader. Missing bytes count as 0. */
 export function u32At(bytes: Uint8Array, offset: number): number {
-  const low = ((bytes[offset + 1] ?? 0) << 16) | ((bytes[offset + 2] ?? 0) << 8) | (bytes[offset + 3] ?? 0);
-  const high = bytes[offset] ?? 0;
+  const at = offset | 0;
+  const low = ((bytes[at + 1] ?? 0) << 16) | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
+  const high = bytes[at] ?? 0;
   // Use separate paths, so that large checksums do not make the JIT treat every length as a float.
   return high < 0x80 ? (high << 24) | low : high * 0x100_0000 + low;
 }

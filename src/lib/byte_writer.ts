@@ -1,11 +1,14 @@
 /** A growable buffer for appending big-endian values. The caller decides whether to copy the result. */
 import { assert } from "./assert.ts";
 import { ProaError } from "./errors.ts";
+import type { Int32 } from "./int32.ts";
 import { release } from "./release.ts";
 
 const utf8 = new TextEncoder();
 const noBuffer = new Uint8Array(0);
 const keptBytesMax = 256 * 1024;
+/** Offsets are signed 32-bit integers. */
+const capacityMax = 0x7fff_ffff;
 
 /** A range of a writer whose bytes arrive later. */
 export interface Hole {
@@ -17,7 +20,7 @@ export class ByteWriter {
   /** Called with the length that is needed, before the buffer grows. It throws to prevent the allocation. */
   beforeGrowth: ((bytes: number) => void) | null = null;
   private buffer: Uint8Array<ArrayBuffer>;
-  private end = 0;
+  private end: Int32 = 0;
   /**
    * The size of the buffer that {@link take} gave away. It is reallocated on the next write, which often never comes.
    */
@@ -40,54 +43,47 @@ export class ByteWriter {
   }
 
   u8(value: number): void {
-    this.reserve(1);
-    this.buffer[this.end++] = value;
+    const at = this.append(1);
+    this.buffer[at] = value;
   }
 
   u16(value: number): void {
     // Most 16-bit fields are lengths. A truncated length would make the bytes after it unreadable.
     if (value > 0xffff)
       throw new ProaError("TOO_LARGE", `Cannot encode a field of length ${value}: the limit is 65535`);
-    this.reserve(2);
-    this.buffer[this.end] = value >> 8;
-    this.buffer[this.end + 1] = value;
-    this.end += 2;
+    const at = this.append(2);
+    this.buffer[at] = value >> 8;
+    this.buffer[at + 1] = value;
   }
 
   u32(value: number): void {
-    this.reserve(4);
-    setWord(this.buffer, this.end, value | 0);
-    this.end += 4;
+    const at = this.append(4);
+    setWord(this.buffer, at, value | 0);
   }
 
   /** A non-negative integer below 2^53, in eight bytes. */
   u53(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, "u53 out of range");
-    this.reserve(8);
-    setWord(this.buffer, this.end, (value / 0x1_0000_0000) | 0);
-    setWord(this.buffer, this.end + 4, value | 0);
-    this.end += 8;
+    const at = this.append(8);
+    setWord(this.buffer, at, (value / 0x1_0000_0000) | 0);
+    setWord(this.buffer, (at + 4) | 0, value | 0);
   }
 
   bytes(value: Uint8Array): void {
-    this.reserve(value.length);
-    this.buffer.set(value, this.end);
-    this.end += value.length;
+    const at = this.append(value.length);
+    this.buffer.set(value, at);
   }
 
   /** Appends `source` from `start` to `end`, exclusive. Cheaper than creating a view for short ranges. */
   copy(source: Uint8Array, start: number, end: number): void {
-    const length = end - start;
-    this.reserve(length);
-    (Buffer.prototype as Buffer).copy.call(source, this.buffer, this.end, start, end);
-    this.end += length;
+    const at = this.append(end - start);
+    (Buffer.prototype as Buffer).copy.call(source, this.buffer, at, start, end);
   }
 
   /** Appends a range that {@link fillHole} must fill before the writer can be read. */
   hole(hole: Hole): void {
     assert(hole.at === this.end, "a hole does not begin at the end of its writer");
-    this.reserve(hole.length);
-    this.end += hole.length;
+    this.append(hole.length);
     (this.unfilled ??= { holes: [], filledCount: 0 }).holes.push(hole);
   }
 
@@ -123,15 +119,15 @@ export class ByteWriter {
   /** Appends one byte per UTF-16 unit of `text`. No unit may exceed 255. */
   latin1(text: string): void {
     const { length } = text;
-    this.reserve(length);
-    for (let i = 0; i < length; i++) this.buffer[this.end + i] = text.charCodeAt(i);
-    this.end += length;
+    const at = this.append(length);
+    const { buffer } = this;
+    for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i);
   }
 
   /** Overwrites four bytes written before, at `offset`. */
   patchU32(offset: number, value: number): void {
     assert(offset + 4 <= this.end, "patch beyond the end");
-    setWord(this.buffer, offset, value | 0);
+    setWord(this.buffer, offset | 0, value | 0);
   }
 
   /** Overwrites one byte written before, at `offset`. */
@@ -197,7 +193,7 @@ export class ByteWriter {
   /** Discards everything after the first `length` bytes. */
   truncate(length: number): void {
     assert(length <= this.end, "truncation beyond the end");
-    this.end = length;
+    this.end = length | 0;
     if (this.unfilled === null) return;
     assert(this.unfilled.filledCount === 0, "a writer was truncated while its holes are being filled");
     const holes = this.holes.filter(({ at }) => at < length);
@@ -209,9 +205,20 @@ export class ByteWriter {
     if (this.end + bytes > this.buffer.length) this.grow(this.end + bytes);
   }
 
+  /** Makes `bytes` more part of the content, and returns their offset. It may replace the buffer. */
+  private append(bytes: number): Int32 {
+    const at = this.end;
+    const end = at + bytes;
+    if (end > this.buffer.length) this.grow(end);
+    this.end = end | 0;
+    return at;
+  }
+
   private grow(needed: number): void {
     this.beforeGrowth?.(needed);
-    const grown = new Uint8Array(Math.max(needed, this.buffer.length * 2, this.takenCapacity));
+    if (needed > capacityMax) throw new ProaError("TOO_LARGE", `Cannot encode ${needed} bytes: the limit is 2 GiB`);
+    const wanted = Math.max(needed, this.buffer.length * 2, this.takenCapacity);
+    const grown = new Uint8Array(Math.min(wanted, capacityMax));
     grown.set(this.buffer.subarray(0, this.end));
     this.buffer = grown;
   }
@@ -228,7 +235,7 @@ export function written<Arguments extends readonly unknown[]>(
 }
 
 /** Without a `DataView`, as in `ByteReader`. */
-function setWord(bytes: Uint8Array, at: number, word: number): void {
+function setWord(bytes: Uint8Array, at: Int32, word: Int32): void {
   bytes[at] = word >> 24;
   bytes[at + 1] = word >> 16;
   bytes[at + 2] = word >> 8;

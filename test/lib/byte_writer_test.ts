@@ -54,3 +54,13 @@ test("a writer cannot be read until each of its holes is filled or discarded", (
   clone.reset();
   expect(() => clone.fillHole(first, Uint8Array.of(1, 2))).toThrow("after it was discarded");
 });
+
+test("a length beyond 31 bits is rejected instead of wrapping around", () => {
+  for (const length of [2 ** 31, 2 ** 32, 2 ** 32 + 1, -1]) {
+    const reader = new ByteReader(new Uint8Array(8));
+    expect(() => reader.skip(length)).toThrow("truncated");
+    expect(() => reader.bytes(length)).toThrow("truncated");
+    expect(() => reader.section(length)).toThrow("truncated");
+  }
+  expect(() => new ByteWriter().hole({ at: 0, length: 2 ** 31 })).toThrow("the limit is 2 GiB");
+});

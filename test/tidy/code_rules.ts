@@ -141,6 +141,7 @@ function weakSignal(path: string, node: ts.Node): string | null {
 }
 
 function runtimeName(node: ts.Node): string | null {
+  if (isGlobal(node, "Bun") && node.parent.getText() === "Bun.int32") return null; // a type, which no runtime sees
   if (isGlobal(node, "Bun") || isGlobal(node, "Deno")) return `only src/runtime may name ${node.getText()}`;
   const isMeta = ts.isPropertyAccessExpression(node) && ts.isMetaProperty(node.expression);
   return isMeta && runtimeMeta.has(node.name.text) ? `only src/runtime may use ${node.getText()}` : null;

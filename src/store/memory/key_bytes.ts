@@ -81,7 +81,8 @@ export class KeyBytes {
   }
 
   lengthAt(offset: number): number {
-    return ((this.buffer[offset] ?? 0) << 8) + (this.buffer[offset + 1] ?? 0);
+    const at = offset | 0;
+    return ((this.buffer[at] ?? 0) << 8) | (this.buffer[at + 1] ?? 0);
   }
 
   /** The offset of the first byte of the key at `offset`. */
@@ -97,10 +98,11 @@ export class KeyBytes {
   /** Whether the key at `offset` equals `key[start, end)`. */
   equalsAt(offset: number, key: Uint8Array, start: number, end: number): boolean {
     const { buffer } = this;
-    const length = end - start;
+    const length = (end - start) | 0;
     if (this.lengthAt(offset) !== length) return false;
-    const first = offset + lengthBytes;
-    for (let at = 0; at < length; at++) if (buffer[first + at] !== key[start + at]) return false;
+    const first = (offset + lengthBytes) | 0;
+    const other = start | 0;
+    for (let at = 0; at < length; at++) if (buffer[first + at] !== key[other + at]) return false;
     return true;
   }
 

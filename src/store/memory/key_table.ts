@@ -4,6 +4,7 @@
  */
 import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/checksum.ts";
+import type { Int32 } from "../../lib/int32.ts";
 import { release } from "../../lib/release.ts";
 import type { KeyRange } from "../../wire/mod.ts";
 import type { KeyBatch } from "./key_batch.ts";
@@ -44,7 +45,7 @@ const noBytes = new Uint8Array(0);
 
 export class KeyTable {
   private slots = new Int32Array(slotsMin << slotBits);
-  private mask = slotsMin - 1;
+  private mask: Int32 = slotsMin - 1;
   private info = new Int32Array(slotsMin << infoBits);
   private keys = new KeyBytes();
   /** The lowest key number that was never assigned. */
@@ -269,7 +270,7 @@ export class KeyTable {
   private grow(): void {
     const old = this.slots;
     this.slots = new Int32Array(2 * old.length);
-    this.mask = 2 * this.mask + 1;
+    this.mask = (this.mask << 1) | 1;
     for (let at = 0; at < old.length; at += 1 << slotBits) {
       const [hash, key] = [old[at] ?? 0, old[at + 1] ?? noKey];
       if (key === noKey) continue;
@@ -304,19 +305,19 @@ export class KeyTable {
     this.keys = kept;
   }
 
-  private wordOf(key: KeyNumber, at: number): number {
-    return this.info[(key << infoBits) + at] ?? 0;
+  private wordOf(key: KeyNumber, at: Int32): Int32 {
+    return (this.info[(key << infoBits) | at] ?? 0) | 0;
   }
 
-  private setWord(key: KeyNumber, at: number, value: number): void {
-    this.info[(key << infoBits) + at] = value;
+  private setWord(key: KeyNumber, at: Int32, value: number): void {
+    this.info[(key << infoBits) | at] = value;
   }
 }
 
 /** Seeded FNV-1a with a final mixing step, because the low bits select the slot. */
 function hashOf(seed: number, bytes: Uint8Array, start: number, end: number): number {
-  let hash = seed;
-  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] ?? 0), 0x01000193);
+  let hash = seed | 0;
+  for (let at = start | 0, stop = end | 0; at < stop; at++) hash = Math.imul(hash ^ (bytes[at] ?? 0), 0x01000193);
   const product = Math.imul(hash ^ (hash >>> 16), 0x7feb352d);
   return product ^ (product >>> 15);
 }

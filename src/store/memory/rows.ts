@@ -3,6 +3,7 @@
  * garbage collector would scan each of them repeatedly. Defines the fields of a row, but not their meaning.
  */
 import { assert } from "../../lib/assert.ts";
+import type { Int32 } from "../../lib/int32.ts";
 
 /** The number of a row. The numbers of freed rows are reused. */
 export type Row = number;
@@ -228,16 +229,16 @@ export class Rows {
     return block;
   }
 
-  private float(row: Row, at: number): number {
-    return this.blockOf(row).floats[((row & rowMask) << floatBits) + at] ?? 0;
+  private float(row: Row, at: Int32): number {
+    return this.blockOf(row).floats[((row & rowMask) << floatBits) | at] ?? 0;
   }
 
-  private word(row: Row, at: number): number {
-    return this.blockOf(row).words[((row & rowMask) << wordBits) + at] ?? 0;
+  private word(row: Row, at: Int32): Int32 {
+    return (this.blockOf(row).words[((row & rowMask) << wordBits) | at] ?? 0) | 0;
   }
 
-  private setWord(row: Row, at: number, value: number): void {
+  private setWord(row: Row, at: Int32, value: number): void {
     assert(row !== noRow, "write to the row that stands for none");
-    this.blockOf(row).words[((row & rowMask) << wordBits) + at] = value;
+    this.blockOf(row).words[((row & rowMask) << wordBits) | at] = value;
   }
 }

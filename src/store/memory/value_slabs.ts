@@ -68,9 +68,9 @@ export class ValueSlabs {
   /** Prefetches the first bytes of a value. The result only keeps the reads from being optimised away. */
   prefetch(number: number, offset: number, length: number): number {
     const { bytes } = this.slab(number);
-    const end = offset + Math.min(length, prefetchedBytesMax, bytes.length);
+    const end = (offset + Math.min(length, prefetchedBytesMax, bytes.length)) | 0;
     let sink = 0;
-    for (let at = offset; at < end; at += cacheLineBytes) sink |= bytes[at] ?? 0;
+    for (let at = offset | 0; at < end; at = (at + cacheLineBytes) | 0) sink |= bytes[at] ?? 0;
     return sink;
   }
 
