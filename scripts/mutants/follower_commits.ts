@@ -45,7 +45,7 @@ export const followerCommitMutants: readonly Mutant[] = [
     replace:
       'state.role = { ...newFollower(), leader, leaderStoredIndex: role.kind === "follower" ? role.leaderStoredIndex : 0 };',
   }),
-  bug("another incarnation counts", {
+  loneBug("another incarnation counts", {
     file,
     find: "if (message.boot !== state.boot || message.counted !== state.options.directory) return;",
     replace: "",

@@ -2,7 +2,7 @@
 import { mark } from "../../lib/simulation.ts";
 import { unknownFloor } from "../../raft/mod.ts";
 import { featureLevels } from "../../wire/mod.ts";
-import { happens, shuffled } from "../run/random_draws.ts";
+import { pick, shuffled } from "../run/random_draws.ts";
 import { DirectedClient } from "../workload/directed_client.ts";
 import type { Host } from "../world/host.ts";
 import { electWithoutReplication } from "./comeback.ts";
@@ -25,22 +25,26 @@ export function commitAlone(scene: Scene): void {
     cluster.hosts.every(({ state, disk }) => disk.isIdle && state.log.commitIndex === leader.state.log.lastIndex),
   );
   const cast = { leader, first, second, client: new DirectedClient(cluster, random) };
-  if (happens(random, 0.6)) readBesideLoneCommit(scene, cast);
-  else outliveAnnouncement(scene, cast);
+  using cleanUp = new DisposableStack();
+  cleanUp.defer(() => second.disk.release());
+  pick(random, [readBesideLoneCommit, readBesideLoneCommit, outliveAnnouncement, restartUnnoticed])(scene, cast);
 }
 
 /** The other follower confirms the leader but stores nothing, so every kind of read meets a commit that the leader lacks. */
 function readBesideLoneCommit(scene: Scene, { leader, first, second, client }: Cast): void {
   const { cluster } = scene;
+  const patienceMs = cluster.plan.limits.electionTimeoutMs / 4;
   const copy = first.disk.copyFiles();
   second.disk.hang();
-  using cleanUp = new DisposableStack();
-  cleanUp.defer(() => second.disk.release());
   scene.connectOnly([...star(leader, [second]), { from: leader.id, to: first.id }]);
   client.put(leader, () => undefined);
   scene.until("a follower is first", () => first.state.log.appliedIndex > leader.state.log.commitIndex);
   mark("commit: a follower is ahead of its leader");
   scene.connectOnly(star(leader, [second]));
+  // Only the leader stores this entry, so its announcement must not pass for a commit.
+  const index = leader.state.log.lastIndex + 1;
+  client.put(leader, () => undefined);
+  cluster.runUntil(() => (leader.node?.announcedIndex(0) ?? 0) >= index, cluster.timeline.now + patienceMs);
   client.get(second);
   // The first read starts a round, and the second has its lease.
   for (const _ of ["round", "lease"]) {
@@ -69,8 +73,21 @@ function outliveAnnouncement(scene: Scene, { leader, first, second, client }: Ca
   electWithoutReplication(scene, { candidate: second, voters: [first], former: leader });
   mark("commit: a follower is ahead of its leader");
   second.disk.hang();
-  using cleanUp = new DisposableStack();
-  cleanUp.defer(() => second.disk.release());
   scene.connectOnly(star(second, [first]));
   scene.until("the follower has the new entry", () => first.state.log.stableIndex >= index);
+}
+
+/** The leader announces an entry to an incarnation that has ended, and the next one stores that entry. */
+function restartUnnoticed(scene: Scene, { leader, first, second, client }: Cast): void {
+  const { cluster } = scene;
+  const index = leader.state.log.lastIndex + 1;
+  scene.connectOnly([...star(leader, [second]), { from: leader.id, to: first.id }]);
+  second.disk.hang();
+  cluster.failPermanently(first);
+  cluster.resume(first);
+  client.put(leader, () => undefined);
+  const isStored = (): boolean => first.node !== null && first.state.log.stableIndex >= index;
+  scene.until("the entry is announced and stored", () => isStored() && (leader.node?.announcedIndex(0) ?? 0) >= index);
+  mark("commit: a follower is ahead of its leader");
+  scene.drain();
 }
