@@ -25,7 +25,6 @@ touch "$work/empty.ts"
 for program in "$work"/bin/*; do sync "$program" && dd if="$program" iflag=nocache count=0 status=none; done
 
 unset "${!PROA_@}" "${!ETCD@}" "${!XDG_@}"
-export ETCDCTL_API=3
 read -ra ports < <(python3 -c 'import socket; print(*(s.getsockname()[1] for s in [socket.create_server(("127.0.0.1", 0)) for _ in range(11)]))')
 proa() { HOME="$work/$1" "$work/bin/proa" "${@:2}" >/dev/null; }
 start_proa() {
