@@ -236,6 +236,7 @@ const modeFlags: Readonly<Record<Mode, readonly string[]>> = {
   aot: [
     "--aot",
     "--trim",
+    ...["get", "lock", "node"].map((name) => `--aot-order=scripts/start_order/${name}.order`), // record_start_order.ts
     "--aot-harden=bounds-checks", // costs no measurable CPU time (docs/internals/design.md)
     "--no-compile-function-source", // stack traces keep their names and lines
     "--root=.", // modules and assets keep their paths in the project
@@ -286,9 +287,9 @@ function fingerprint(): string {
   const hash = createHash("sha256");
   const scripts = ["build.ts", "code_signature.ts", "package/notices.mjs", "page_packages.json"];
   const files = ["package.json", "package-lock.json", "tsconfig.json", ...scripts.map((name) => `scripts/${name}`)];
-  for (const folder of ["src", "cli", "scripts/licenses"]) {
+  for (const folder of ["src", "cli", "scripts/licenses", "scripts/start_order"]) {
     for (const name of readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })) {
-      if (/\.(?:ts|json|txt)$/.test(name)) files.push(join(folder, name));
+      if (/\.(?:ts|json|txt|order)$/.test(name)) files.push(join(folder, name));
     }
   }
   for (const file of files.sort()) {
