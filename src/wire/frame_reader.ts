@@ -103,9 +103,10 @@ export class PeerFrameReader {
 
   /** At most `bytesMax` bytes from the front of the chunk. */
   private take(bytesMax: number): Uint8Array {
-    const taken = this.chunk.subarray(0, bytesMax);
+    const { chunk } = this;
     // Even an empty view would keep the buffer of a used-up chunk alive until the next one.
-    this.chunk = taken.length === this.chunk.length ? emptyBytes : this.chunk.subarray(taken.length);
-    return taken;
+    const isAll = bytesMax >= chunk.length;
+    this.chunk = isAll ? emptyBytes : chunk.subarray(bytesMax);
+    return isAll ? chunk : chunk.subarray(0, bytesMax);
   }
 }

@@ -54,7 +54,7 @@ export class InputBuffer {
 
   /** Copies the bytes if they are a small part of a large buffer, which they would keep alive while they wait. */
   trim(): void {
-    if ((this.length + this.spareBytes) * 2 >= this.bytes.buffer.byteLength) return;
+    if (this.bytes === empty || (this.length + this.spareBytes) * 2 >= this.bytes.buffer.byteLength) return;
     this.bytes = new Uint8Array(this.bytes);
     this.spareBytes = 0;
   }

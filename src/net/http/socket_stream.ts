@@ -1,5 +1,6 @@
 /** A `node:net` socket as a connection of the HTTP server, with or without TLS on top of it. */
 import type { Socket } from "node:net";
+import { copyForSocket } from "../../lib/socket_copy.ts";
 import type { ByteStream, StreamReceiver } from "./stream.ts";
 import type { ClientConnection } from "./client_connection.ts";
 
@@ -41,7 +42,7 @@ export class SocketStream implements ByteStream {
 
   write(bytes: Uint8Array): void {
     if (this.isEnding || this.isClosed) return;
-    const copy = new Uint8Array(bytes); // a socket retains the bytes that it cannot send at once
+    const copy = copyForSocket(bytes);
     if (this.socket === null) this.pendingWrites.push(copy);
     else this.socket.write(copy);
   }

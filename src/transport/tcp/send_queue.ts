@@ -5,6 +5,7 @@
 import type { Socket } from "node:net";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
+import { copyForSocket } from "../../lib/socket_copy.ts";
 import type { Message } from "../../raft/mod.ts";
 import { payloadsOf, writeFrameStart } from "../../wire/mod.ts";
 import { isUrgent } from "../transport.ts";
@@ -86,14 +87,14 @@ export class SendQueue {
 
   /** Turns the buffered bytes into a piece. */
   private finishChunk({ endsFrame }: { readonly endsFrame: boolean }): void {
-    if (this.coalesced.length > 0) this.enqueue(this.coalesced.take(), endsFrame);
+    if (this.coalesced.length > 0) this.enqueue(takeForSocket(this.coalesced), endsFrame);
   }
 
   private enqueue(bytes: Uint8Array, endsFrame: boolean): void {
-    for (let offset = 0; offset < bytes.length; offset += chunkBytesMax) {
-      const isLast = offset + chunkBytesMax >= bytes.length;
-      this.chunks.push({ bytes: bytes.subarray(offset, offset + chunkBytesMax), endsFrame: endsFrame && isLast });
-    }
+    let rest = bytes;
+    for (; rest.length > chunkBytesMax; rest = rest.subarray(chunkBytesMax))
+      this.chunks.push({ bytes: rest.subarray(0, chunkBytesMax), endsFrame: false });
+    this.chunks.push({ bytes: rest, endsFrame });
     this.chunksBytes += bytes.length;
   }
 
@@ -110,7 +111,7 @@ export class SendQueue {
 
   /** The next bytes to write; null if there are none. */
   private next(): Uint8Array | null {
-    if (this.isBetweenFrames && this.urgent.length > 0) return this.urgent.take();
+    if (this.isBetweenFrames && this.urgent.length > 0) return takeForSocket(this.urgent);
     const chunk = this.chunks.shift();
     if (chunk === undefined) return null;
     this.chunksBytes -= chunk.bytes.length;
@@ -123,4 +124,12 @@ export class SendQueue {
     this.progressMs = performance.now();
     this.writeToSocket();
   };
+}
+
+/** Empties `writer`. A few small frames are cheaper to copy than to hand over. */
+function takeForSocket(writer: ByteWriter): Uint8Array {
+  if (writer.length > copiedPayloadBytesMax) return writer.take();
+  const bytes = copyForSocket(writer.peek());
+  writer.reset();
+  return bytes;
 }
