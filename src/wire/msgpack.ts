@@ -1,26 +1,19 @@
 /** A MessagePack codec for short positional arrays of integers and flags. Rejects everything else. */
-import { DecodeError, Decoder } from "@msgpack/msgpack";
 import { assert } from "../lib/assert.ts";
+import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 
 /** An integer from 0 up to 2^53 - 1, or a flag. */
 export type Field = number | boolean;
 
-/** The most fields an array may have. Small, so that no hostile nesting makes the decoder allocate much. */
+/** The most fields an array may have: the longest array whose length fits into its tag. */
 const fieldsMax = 15;
 
 /** The type tags that precede values. An array's length is added to its tag. */
 const tags = { array: 0x90, false: 0xc2, true: 0xc3, u8: 0xcc, u16: 0xcd, u32: 0xce, u64: 0xcf } as const;
 
 const packed = new ByteWriter(256);
-const decoder = new Decoder({
-  maxArrayLength: fieldsMax,
-  maxMapLength: 0,
-  maxStrLength: 0,
-  maxBinLength: 0,
-  maxExtLength: 0,
-});
 
 /** Packs `fields` as one array. The bytes are valid until the next call: copy them at once. */
 export function packFields(fields: readonly Field[]): Uint8Array {
@@ -35,7 +28,6 @@ export function packFields(fields: readonly Field[]): Uint8Array {
   return packed.peek();
 }
 
-/** The library's encoder deoptimizes on every integer above 32 bits, and every message has one: its directory. */
 function packCount(count: number): void {
   assert(isCount(count), "a field out of range");
   if (count < 0x100) {
@@ -62,13 +54,12 @@ export function unpackFields(bytes: Uint8Array): FieldReader {
 export class FieldReader {
   private position = 0;
 
-  constructor(private readonly fields: readonly unknown[]) {}
+  constructor(private readonly fields: readonly Field[]) {}
 
   /** The next field, an integer from 0 up to 2^53 - 1 (rule L14). */
   integer(): number {
     const field = this.fields[this.position++];
-    if (typeof field !== "number" || !isCount(field))
-      throw new CorruptError("a field is not an integer from 0 to 2^53 - 1");
+    if (typeof field !== "number") throw new CorruptError("a field is not an integer from 0 to 2^53 - 1");
     return field;
   }
 
@@ -92,15 +83,33 @@ function isCount(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
 }
 
-function decodeArray(bytes: Uint8Array): readonly unknown[] {
-  let value: unknown;
-  try {
-    value = decoder.decode(bytes);
-  } catch (error) {
-    if (error instanceof DecodeError || error instanceof RangeError)
-      throw new CorruptError("not MessagePack", { cause: error });
-    throw error;
+function decodeArray(bytes: Uint8Array): readonly Field[] {
+  const reader = new ByteReader(bytes);
+  const length = reader.u8() - tags.array;
+  if (length < 0 || length > fieldsMax) throw new CorruptError("not an array of fields");
+  const fields: Field[] = [];
+  while (fields.length < length) fields.push(readField(reader));
+  if (reader.remaining > 0) throw new CorruptError("bytes after the array of fields");
+  return fields;
+}
+
+function readField(reader: ByteReader): Field {
+  const tag = reader.u8();
+  if (tag < 0x80) return tag;
+  switch (tag) {
+    case tags.false:
+      return false;
+    case tags.true:
+      return true;
+    case tags.u8:
+      return reader.u8();
+    case tags.u16:
+      return reader.u16();
+    case tags.u32:
+      return reader.u32();
+    case tags.u64:
+      return reader.u53();
+    default:
+      throw new CorruptError("a field is neither an unsigned integer nor a flag");
   }
-  if (!Array.isArray(value)) throw new CorruptError("not an array of fields");
-  return value;
 }

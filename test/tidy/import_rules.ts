@@ -199,7 +199,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
 const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "commander", in: /^cli\/parser\/command_line\.ts$/ },
   { name: "@commander-js/extra-typings", in: /^cli\/parser\/command_line\.ts$/ },
-  { name: "@msgpack/msgpack", in: /^src\/(wire\/msgpack|raft_app\/codec)\.ts$/ },
+  { name: "@msgpack/msgpack", in: /^src\/raft_app\/codec\.ts$/ },
   { name: "@peculiar/x509", in: /^src\/net\/tls\/(issue|x509)\.ts$/ },
   { name: "reflect-metadata", in: /^src\/net\/tls\/reflect_polyfill\.ts$/ },
   { name: "@humanwhocodes/momoa", in: /^cli\/import\/json_comments\.ts$/ },

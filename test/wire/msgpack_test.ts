@@ -1,5 +1,7 @@
 /** The fields of messages are MessagePack, byte for byte as released builds write it. */
 import { expect, test } from "bun:test";
+import { CorruptError } from "../../src/lib/errors.ts";
+import { messagePack } from "../../src/raft_library.ts";
 import { type Field, packFields, unpackFields } from "../../src/wire/msgpack.ts";
 
 const hexOf = (fields: readonly Field[]) => Buffer.from(packFields(fields)).toString("hex");
@@ -13,10 +15,26 @@ test("fields are packed in their shortest form", () => {
   expect(hexOf([2 ** 32, 2 ** 53 - 1])).toBe("92cf0000000100000000cf001fffffffffffff");
 });
 
-test("integers of every bit length round-trip through the library's decoder", () => {
+test("integers of every bit length round-trip, and agree with a general MessagePack codec", () => {
   for (let bits = 0; bits < 53; bits++) {
     const fields = [2 ** bits, 2 ** (bits + 1) - 1];
     const reader = unpackFields(packFields(fields));
     expect([reader.integer(), reader.integer()]).toEqual(fields);
+    expect(messagePack.decode(packFields(fields))).toEqual(fields);
+    expect(Buffer.from(messagePack.encode(fields)).toString("hex")).toBe(hexOf(fields));
   }
+});
+
+test.each([
+  ["no bytes", ""],
+  ["a map", "80"],
+  ["a string", "a0"],
+  ["a missing field", "9201"],
+  ["a truncated integer", "91cd01"],
+  ["a byte after the array", "910101"],
+  ["a negative integer", "91ff"],
+  ["an integer of 2^53", "91cf0020000000000000"],
+  ["a nested array", "9190"],
+])("rejects %s", (_, hex) => {
+  expect(() => unpackFields(Buffer.from(hex, "hex"))).toThrow(CorruptError);
 });
