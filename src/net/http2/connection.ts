@@ -53,6 +53,7 @@ export interface Http2Limits {
 
 /** Coalesced output above this size is flushed at once. */
 const coalescedBytesMax = 128 * 1024;
+const streamBytes = openCostOf("http2Stream");
 const emptyBytes = new Uint8Array(0);
 
 export class Http2Connection implements SwitchedProtocol, StreamConnection {
@@ -62,6 +63,7 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
   readonly output = new ByteWriter(512);
   readonly pacer = new ResponsePacer();
   readonly open: OpenStreams;
+  readonly client: ByteStream["client"];
   private readonly slice: TimeSlice;
   /** Whether received frames wait for the next turn. The socket is paused meanwhile. */
   private hasYielded = false;
@@ -101,6 +103,7 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
     readonly limits: Http2Limits,
     holdings = new Holdings(),
   ) {
+    this.client = socket.client;
     this.open = new OpenStreams(holdings, socket.client);
     this.recentlyReset = new BoundedMap(this.limits.streamsMax);
     this.slice = TimeSlice.of(socket.client);
@@ -110,10 +113,6 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
   /** Whether no request is running. */
   get isIdle(): boolean {
     return this.streams.size + this.abandoned.size === 0;
-  }
-
-  get client(): ByteStream["client"] {
-    return this.socket.client;
   }
 
   get isFull(): boolean {
@@ -367,7 +366,7 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
     if (fields !== this.checked.fields)
       this.checked = { fields, result: checkRequestFields(fields), bytes: fieldBytesOf(fields) };
     if (this.checked.result === "malformed") return this.reset(id, errorCodes.protocol);
-    const openBytes = openCostOf("http2Stream") + this.checked.bytes;
+    const openBytes = streamBytes + this.checked.bytes;
     const refusal = this.open.add(openBytes);
     const stream = new Http2Stream(id, this, this.appliedWindowBytes);
     stream.openBytes = refusal === null ? openBytes : 0;

@@ -31,55 +31,63 @@ export interface GrpcOptions {
 
 const notGrpcHeaders = encodeHeaders([{ name: ":status", value: "415" }]);
 
+/** Starts a call of one method. */
+type Route = (stream: ResponseStream, headers: readonly HeaderField[]) => RequestReceiver;
+
 export class GrpcHandler implements Http2Handler {
   readonly budget: InputBudget;
-  /** Caches the methods of admitted calls by header list. A connection reuses the list for calls with equal headers. */
-  private readonly admitted = new WeakMap<readonly HeaderField[], GrpcMethod>();
-
-  private readonly paced = new Set<GrpcMethod>();
+  /** By path. */
+  private readonly routes = new Map<string, Route>();
+  /** Caches the routes of admitted calls by header list. A connection reuses the list for calls with equal headers. */
+  private readonly admitted = new WeakMap<readonly HeaderField[], Route>();
 
   constructor(private readonly options: GrpcOptions) {
-    for (const [path, method] of options.methods) if (options.isPaced?.(path) === true) this.paced.add(method);
     this.budget = options.shared?.input ?? new InputBudget(options.receivingBytesMax);
+    for (const [path, method] of options.methods) this.routes.set(path, this.routeOf(path, method));
   }
 
   request(stream: ResponseStream, headers: readonly HeaderField[], refusal: string | null = null): RequestReceiver {
     if (refusal !== null) return refuse(stream, headers, refusal);
-    const { messageBytesMax } = this.options;
-    const cached = stream.client.isEncrypted ? undefined : this.admitted.get(headers);
+    const cached = this.admitted.get(headers);
     if (cached === undefined && !isGrpc(headers)) {
       if (this.options.other !== undefined) return this.options.other(stream, headers);
       stream.finish(notGrpcHeaders);
       return discardingReceiver;
     }
-    const method = cached ?? this.find(stream, headers);
-    if (method === null) return discardingReceiver;
-    if (method.kind === "unary")
-      return new UnaryCall(stream, headers, {
-        method,
-        messageBytesMax,
-        budget: this.budget,
-        memory: this.options.shared?.memory,
-        isPaced: this.paced.has(method),
-      });
-    const call = new StreamCall(stream, headers, { messageBytesMax, budget: this.budget });
-    call.receiver = method.open(call);
-    return call;
+    const route = cached === undefined || stream.client.isEncrypted ? this.admit(stream, headers, cached) : cached;
+    return route === null ? discardingReceiver : route(stream, headers);
   }
 
-  /** The requested method; null if the call was rejected and has ended. */
-  private find(stream: ResponseStream, headers: readonly HeaderField[]): GrpcMethod | null {
+  private routeOf(path: string, method: GrpcMethod): Route {
+    const { budget } = this;
+    const { messageBytesMax, shared, isPaced } = this.options;
+    if (method.kind === "unary") {
+      const options = { method, messageBytesMax, budget, memory: shared?.memory, isPaced: isPaced?.(path) === true };
+      return (stream, headers) => new UnaryCall(stream, headers, options);
+    }
+    return (stream, headers) => {
+      const call = new StreamCall(stream, headers, { messageBytesMax, budget });
+      call.receiver = method.open(call);
+      return call;
+    };
+  }
+
+  /** The route of the requested method; null if the call was rejected and has ended. */
+  private admit(stream: ResponseStream, headers: readonly HeaderField[], cached: Route | undefined): Route | null {
     const call = new Call(stream, headers);
-    const path = call.metadata(":path") ?? "";
-    const method = this.options.methods.get(path);
-    const rejection = method === undefined ? unknownMethod(path) : this.options.admit(call);
-    if (method === undefined || rejection !== null) {
-      call.end(rejection ?? unknownMethod(path));
+    const route = cached ?? this.routes.get(pathOf(call));
+    const rejection = route === undefined ? null : this.options.admit(call);
+    if (route === undefined || rejection !== null) {
+      call.end(rejection ?? unknownMethod(pathOf(call)));
       return null;
     }
-    this.admitted.set(headers, method);
-    return method;
+    if (cached === undefined) this.admitted.set(headers, route);
+    return route;
   }
+}
+
+function pathOf(call: CallHead): string {
+  return call.metadata(":path") ?? "";
 }
 
 const discardingReceiver: RequestReceiver = { data: () => undefined, drained: () => undefined, cancelled: () => false };

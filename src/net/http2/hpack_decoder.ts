@@ -19,7 +19,7 @@ interface Entry extends HeaderField {
 }
 
 const noBlock: Uint8Array = new Uint8Array(0);
-const staticEntries: readonly Entry[] = staticTable.map((field) => ({ ...field, bytes: sizeOf(field) }));
+const staticEntries: readonly Entry[] = staticTable.map(({ name, value }) => entryOf(name, value, value.length));
 
 export interface HpackLimits {
   /** The dynamic table size that was advertised to the peer. Bytes. */
@@ -41,6 +41,8 @@ export class HpackDecoder {
   /** The cached field lists, and the next slot to replace. */
   private readonly cachedLists: (readonly HeaderField[])[] = [];
   private nextCacheSlot = 0;
+  /** The cached list that was returned last. Most blocks repeat it, and then need no list of their own. */
+  private lastList: readonly HeaderField[] = [];
 
   constructor(private readonly limits: HpackLimits) {
     this.tableBytesMax = limits.tableBytes;
@@ -54,18 +56,24 @@ export class HpackDecoder {
     const { listBytesMax, ignoredField } = this.limits;
     this.block = block;
     this.at = 0;
-    const fields: HeaderField[] = [];
+    const { lastList } = this;
+    let fields: HeaderField[] | null = null;
+    let count = 0;
     let listBytes = 0;
     while (this.at < block.length) {
-      const field = this.next(fields.length === 0);
+      const field = this.next(count === 0);
       if (field === null) continue;
       listBytes += field.bytes;
       if (listBytes > listBytesMax) throw new CorruptError("a request with too many headers");
-      if (field.name !== ignoredField) fields.push(field);
+      if (field.name === ignoredField) continue;
+      if (fields !== null || field !== lastList[count]) (fields ??= lastList.slice(0, count)).push(field);
+      count++;
     }
     this.block = noBlock; // it is a view of a whole chunk of input
+    if (fields === null && count === lastList.length) return lastList;
+    fields ??= lastList.slice(0, count);
     if (listBytes > this.limits.tableBytes) return fields;
-    return this.findCachedList(fields) ?? this.cacheList(fields);
+    return (this.lastList = this.findCachedList(fields) ?? this.cacheList(fields));
   }
 
   /** Returns the cached list with the same fields. Fields from the table are identical objects, and others are rare. */
@@ -101,10 +109,9 @@ export class HpackDecoder {
   private literal(prefixBits: number): Entry {
     const index = this.number(prefixBits);
     const name = index === 0 ? this.text() : this.entry(index).name;
-    if (name === this.limits.ignoredField)
-      return { name, value: "", bytes: entryOverhead + name.length + this.textLength() };
+    if (name === this.limits.ignoredField) return entryOf(name, "", this.textLength());
     const value = this.text();
-    return { name, value, bytes: entryOverhead + name.length + value.length };
+    return entryOf(name, value, value.length);
   }
 
   private addToTable(entry: Entry): Entry {
@@ -175,6 +182,6 @@ export class HpackDecoder {
   }
 }
 
-function sizeOf({ name, value }: HeaderField): number {
-  return entryOverhead + name.length + value.length;
+function entryOf(name: string, value: string, valueLength: number): Entry {
+  return { name, value, bytes: entryOverhead + name.length + valueLength };
 }

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { defaultTimeouts } from "../../../src/net/http/limits.ts";
 import { encodeHeaders } from "../../../src/net/http2/hpack_encoder.ts";
-import { GrpcHandler } from "../../../src/net/http2/mod.ts";
+import { grpcCodes, GrpcHandler } from "../../../src/net/http2/mod.ts";
 import { passDeadline } from "../http/slow_input.ts";
 import { FakeSocket } from "./fake_socket.ts";
 
@@ -73,4 +73,23 @@ test("a call times out if its message never starts", async () => {
   socket.connection.sweep(0, defaultTimeouts);
   passDeadline(handler.budget);
   expect(await socket.sent()).toContain("reset 1 0");
+});
+
+test.each([
+  [false, 2],
+  [true, 1],
+])("with TLS %p, %d of two calls with equal headers run if admission ends after the first", (isEncrypted, expected) => {
+  let calls = 0;
+  const methods = new Map([["/a/echo", { kind: "unary", call: () => void calls++ } as const]]);
+  const admit = () => (calls === 0 ? null : { code: grpcCodes.permissionDenied, message: "revoked" });
+  const socket = new FakeSocket(new GrpcHandler({ methods, messageBytesMax: 10, receivingBytesMax: 1000, admit }));
+  Object.assign(socket.client, { isEncrypted });
+  socket.greet();
+  // The first block adds the path and the content type to the dynamic table, and the second refers to them.
+  const blocks = ["\x83\x86\x44\x07/a/echo\x5f\x10application/grpc", "\x83\x86\xbf\xbe"];
+  for (const [place, block] of blocks.entries()) {
+    socket.send("headers", 1 + 2 * place, 4, Buffer.from(block, "latin1"));
+    socket.send("data", 1 + 2 * place, 1, message("a"));
+  }
+  expect(calls).toBe(expected);
 });

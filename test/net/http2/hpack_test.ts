@@ -83,3 +83,14 @@ test("header blocks that differ only in an ignored header decode to the same cac
   expect(lists[2]).toBe(lists[0]);
   expect(() => connection.decode(bytes(`40 0c ${timeout} 81 00`))).toThrow("truncated Huffman code");
 });
+
+test("a block that begins like the last one gets its own fields, and an equal block gets the same list", () => {
+  const from = decoder();
+  const list = from.decode(bytes("8286 84"));
+  expect(from.decode(bytes("8286 84"))).toBe(list);
+  expect(shown(from, "8286")).toBe(":method: GET\n:scheme: http");
+  expect(shown(from, "8286 85")).toBe(":method: GET\n:scheme: http\n:path: /index.html");
+  expect(shown(from, "8287 85")).toBe(":method: GET\n:scheme: https\n:path: /index.html");
+  expect(from.decode(bytes("8286 84"))).toBe(list);
+  expect(list).toHaveLength(3);
+});
