@@ -1,6 +1,6 @@
 /** Counts the calls and bytes of etcd clients, for the metrics under etcd's names. */
 import { DurationHistogram } from "../../lib/duration_histogram.ts";
-import type { Listen } from "../../net/http/stream.ts";
+import type { ByteStream, Listen, StreamReceiver } from "../../net/http/stream.ts";
 import type { Rpc } from "./rpc.ts";
 
 /** Clients choose this label, so the number of its values is limited. */
@@ -38,32 +38,10 @@ export class Traffic {
   /** Returns `listen` with its bytes counted. */
   metered(listen: Listen): Listen {
     return (address, accept) =>
-      listen(address, (stream) => {
-        const receiver = accept({
-          get client() {
-            return stream.client;
-          },
-          get bufferedBytes() {
-            return stream.bufferedBytes;
-          },
-          write: (bytes) => {
-            this.sentBytes += bytes.length;
-            stream.write(bytes);
-          },
-          pause: () => stream.pause(),
-          resume: () => stream.resume(),
-          end: () => stream.end(),
-          destroy: () => stream.destroy(),
-        });
-        return {
-          data: (bytes) => {
-            this.receivedBytes += bytes.length;
-            receiver.data(bytes);
-          },
-          drained: () => receiver.drained(),
-          ended: () => receiver.ended(),
-          closed: () => receiver.closed(),
-        };
+      listen(address, (socket) => {
+        const stream = new MeteredStream(socket, this);
+        stream.receiver = accept(stream);
+        return stream;
       });
   }
 
@@ -72,5 +50,61 @@ export class Traffic {
     const counts = { unary: 0, stream: 0 };
     this.byApiVersion.set(apiVersion, counts);
     return counts;
+  }
+}
+
+/** Sits between a socket and its receiver, and counts the bytes in both directions. */
+class MeteredStream implements ByteStream, StreamReceiver {
+  receiver: StreamReceiver | null = null;
+
+  constructor(
+    private readonly socket: ByteStream,
+    private readonly traffic: Traffic,
+  ) {}
+
+  get client(): ByteStream["client"] {
+    return this.socket.client;
+  }
+
+  get bufferedBytes(): number {
+    return this.socket.bufferedBytes;
+  }
+
+  write(bytes: Uint8Array): void {
+    this.traffic.sentBytes += bytes.length;
+    this.socket.write(bytes);
+  }
+
+  data(bytes: Uint8Array): void {
+    this.traffic.receivedBytes += bytes.length;
+    this.receiver?.data(bytes);
+  }
+
+  pause(): void {
+    this.socket.pause();
+  }
+
+  resume(): void {
+    this.socket.resume();
+  }
+
+  end(): void {
+    this.socket.end();
+  }
+
+  destroy(): void {
+    this.socket.destroy();
+  }
+
+  drained(): void {
+    this.receiver?.drained();
+  }
+
+  ended(): void {
+    this.receiver?.ended();
+  }
+
+  closed(): void {
+    this.receiver?.closed();
   }
 }
