@@ -81,7 +81,7 @@ export function kvService(): readonly Rpc[] {
     async (request, { context }) => ({ header: headerOf(context, await compact(context, request.revision)) }),
   );
   const rangeStream = serverStream(["/etcdserverpb.KV/RangeStream"], RangeRequest, RangeStreamResponse, rangeParts);
-  return [{ ...range, fast: fastRange() }, rangeStream, { ...put, fast: fastPut() }, remove, txn, compaction];
+  return [{ ...range, fast: fastRange }, rangeStream, { ...put, fast: fastPut }, remove, txn, compaction];
 }
 
 async function handleRange(received: RangeRequest, call: RpcCall): Promise<Partial<RangeResponse>> {

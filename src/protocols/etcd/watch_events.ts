@@ -1,15 +1,18 @@
 /** Encodes each event once for all watches: as protobuf, and for the gateway also as JSON. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Change } from "../../wire/mod.ts";
-import { keyValueOf } from "./key_values.ts";
 import { etcdLeaseId } from "./lease_ids.ts";
-import { decodeMessage, writeMessage } from "./proto/binary.ts";
+import { decodeMessage, writeMessageHead } from "./proto/binary.ts";
 import { jsonOfMessage } from "./proto/json.ts";
 import { Event, eventTypes, WatchResponse } from "./proto/kv_messages.ts";
+import { keyValueBytes, writeKeyValue, writeNumber } from "./proto/stored_key_value.ts";
 
 const jsonTexts = new WeakMap<Uint8Array, string>();
 const encoded = { plain: new WeakMap<Change, Uint8Array>(), withPrevious: new WeakMap<Change, Uint8Array>() };
 const scratch = new ByteWriter();
+/** The tags of the fields of `Event`. */
+const tags = { type: 0x08, kv: 0x12, previous: 0x1a } as const;
+const deleteType = eventTypes.indexOf("DELETE");
 
 /** Like {@link encodeEvent}, for a change of the feed, which all watches receive as the same object. */
 export function sharedEvent(change: Change, wantsPrevious: boolean): Uint8Array {
@@ -23,14 +26,17 @@ export function sharedEvent(change: Change, wantsPrevious: boolean): Uint8Array 
 export function encodeEvent(change: Change, wantsPrevious: boolean): Uint8Array {
   const previous = wantsPrevious ? change.previous : null;
   const { key, state, aliases } = change;
-  const event = {
-    type: eventTypes.indexOf(state.version === 0 ? "DELETE" : "PUT"),
-    kv: { ...keyValueOf(key, state), lease: etcdLeaseId(state.lease, aliases?.[0]) },
-    prev_kv:
-      previous === null ? null : { ...keyValueOf(key, previous), lease: etcdLeaseId(previous.lease, aliases?.[1]) },
-  };
+  const lease = etcdLeaseId(state.lease, aliases?.[0]);
+  const previousLease = previous === null ? 0 : etcdLeaseId(previous.lease, aliases?.[1]);
+  const isDelete = state.version === 0;
+  const previousBytes = previous === null ? 0 : keyValueBytes(key, previous, previousLease);
+  const length = (isDelete ? 2 : 0) + keyValueBytes(key, state, lease) + previousBytes;
   scratch.reset();
-  writeMessage(scratch, WatchResponse, { events: [event] });
+  writeMessageHead(scratch, WatchResponse.fields.events.number, length);
+  scratch.reserve(length);
+  if (isDelete) writeNumber(scratch, tags.type, deleteType);
+  writeKeyValue(scratch, tags.kv, key, state, lease);
+  if (previous !== null) writeKeyValue(scratch, tags.previous, key, previous, previousLease);
   const bytes = scratch.copied();
   if (bytes.length > 2 ** 21) scratch.shrink();
   return bytes;

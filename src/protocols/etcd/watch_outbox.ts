@@ -3,9 +3,10 @@ import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import type { Change } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { encodeEvent, jsonBytesOf, jsonOfEvent, jsonOfEvents, jsonOfHead, jsonRestBytes } from "./watch_events.ts";
-import { writeMessage, writeVarint } from "./proto/binary.ts";
+import { writeVarint } from "./proto/binary.ts";
 import { WatchResponse } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
+import { writeHeader } from "./response_header.ts";
 import { sendEncoded, type Sink } from "./rpc.ts";
 import { messageBytesMaxOf } from "./settings.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
@@ -38,7 +39,6 @@ export class WatchOutbox {
   private readonly queued = new Map<Recipient, Batch>();
   private readonly counted = new Set<Uint8Array>();
   private queuedBytes = 0;
-  private header: { readonly revision: number; readonly bytes: Uint8Array } | null = null;
   private isSending = false;
   /** Set from the call of {@link exclusively} until its end. */
   private isClaimed = false;
@@ -176,7 +176,10 @@ export class WatchOutbox {
       [jsonOfHead({ header: headerOf(this.context, revision), watch_id: id })],
       jsonRestBytes(eventBytes),
     );
-    this.sink.sendPart?.(written(writeHead, this.headerAt(revision), id), eventBytes);
+    this.sink.sendPart?.(
+      written((writer) => this.writeHead(writer, revision, id)),
+      eventBytes,
+    );
   }
 
   continueMessage(events: readonly Uint8Array[], restBytes: number): void {
@@ -187,9 +190,11 @@ export class WatchOutbox {
 
   /** Sends at once. With `hasMore`, further fragments of the same response follow. */
   send({ id, takesFragments }: Recipient, { events, revision }: Batch, { hasMore } = { hasMore: false }): void {
-    const header = this.headerAt(revision);
     const parts = takesFragments
-      ? fragmentsOf(events, messageBytesMaxOf(this.context.settings) - header.length)
+      ? fragmentsOf(
+          events,
+          messageBytesMaxOf(this.context.settings) - written(writeHeader, this.context, revision).length,
+        )
       : [events];
     this.sentRevision = Math.max(this.sentRevision, revision);
     this.isSending = true; // The sink may report free room from inside a send.
@@ -201,8 +206,8 @@ export class WatchOutbox {
         continue;
       }
       const write = (writer: ByteWriter): void => {
-        writer.reserve(header.length + 16 + bytesOf(part));
-        writeHead(writer, header, id);
+        this.writeHead(writer, revision, id);
+        writer.reserve(2 + bytesOf(part));
         if (fragment) writer.bytes(Uint8Array.of(fragmentTag, 1));
         for (const event of part) writer.bytes(event);
       };
@@ -211,19 +216,11 @@ export class WatchOutbox {
     this.isSending = false;
   }
 
-  private headerAt(revision: number): Uint8Array {
-    if (this.header?.revision !== revision) {
-      const header = headerOf(this.context, revision);
-      this.header = { revision, bytes: written(writeMessage, WatchResponse, { header }) };
-    }
-    return this.header.bytes;
+  private writeHead(writer: ByteWriter, revision: number, id: Id): void {
+    writeHeader(writer, this.context, revision);
+    writer.u8(watchIdTag);
+    writeVarint(writer, id);
   }
-}
-
-function writeHead(writer: ByteWriter, header: Uint8Array, id: Id): void {
-  writer.bytes(header);
-  writer.u8(watchIdTag);
-  writeVarint(writer, id);
 }
 
 export function bytesOf(events: readonly Uint8Array[]): number {

@@ -1,6 +1,6 @@
-/** Encodes one item of `RangeResponse.kvs` directly from the store's memory, without a message object. */
+/** Encodes a `KeyValue` without a message object: an item of a range directly from the store's memory, or a decoded state. */
 import type { ByteWriter } from "../../../lib/byte_writer.ts";
-import { type StoredState, writeValue } from "../../../wire/mod.ts";
+import { type KeyState, type StoredState, writeValue } from "../../../wire/mod.ts";
 import { varintBytes, writeVarint } from "./binary.ts";
 import type { Id } from "./schema.ts";
 
@@ -10,23 +10,45 @@ interface Key {
   readonly end: number;
 }
 
+type Revisions = Pick<KeyState, "createRevision" | "modRevision" | "version">;
+
 /** The bytes that {@link writeItem} appends. */
 export function itemBytes(key: Key, state: StoredState, lease: Id, keysOnly: boolean): number {
-  return delimitedBytes(contentBytes(key, state, lease, keysOnly));
+  return delimitedBytes(contentBytes(key.end - key.start, state, keysOnly ? 0 : state.length, lease));
 }
 
+/** Appends one item of `RangeResponse.kvs`. */
 export function writeItem(writer: ByteWriter, key: Key, state: StoredState, lease: Id, keysOnly: boolean): void {
-  writeNumber(writer, 0x12, contentBytes(key, state, lease, keysOnly));
+  const valueLength = keysOnly ? 0 : state.length;
+  writeNumber(writer, 0x12, contentBytes(key.end - key.start, state, valueLength, lease));
   writeNumber(writer, 0x0a, key.end - key.start);
   writer.copy(key.bytes, key.start, key.end);
+  writeBetween(writer, state, valueLength);
+  if (!keysOnly) writeValue(writer, state);
+  writeNumber(writer, 0x30, lease);
+}
+
+/** The bytes that {@link writeKeyValue} appends. */
+export function keyValueBytes(key: Uint8Array, state: KeyState, lease: Id): number {
+  return delimitedBytes(contentBytes(key.length, state, state.value.length, lease));
+}
+
+/** Appends a `KeyValue` as the field with the one-byte `tag`. */
+export function writeKeyValue(writer: ByteWriter, tag: number, key: Uint8Array, state: KeyState, lease: Id): void {
+  writeNumber(writer, tag, contentBytes(key.length, state, state.value.length, lease));
+  writeNumber(writer, 0x0a, key.length);
+  writer.bytes(key);
+  writeBetween(writer, state, state.value.length);
+  writer.bytes(state.value);
+  writeNumber(writer, 0x30, lease);
+}
+
+/** Appends everything between the bytes of the key and the bytes of the value. */
+function writeBetween(writer: ByteWriter, state: Revisions, valueLength: number): void {
   writeNumber(writer, 0x10, state.createRevision);
   writeNumber(writer, 0x18, state.modRevision);
   writeNumber(writer, 0x20, state.version);
-  if (!keysOnly) {
-    writeNumber(writer, 0x2a, state.length);
-    writeValue(writer, state);
-  }
-  writeNumber(writer, 0x30, lease);
+  writeNumber(writer, 0x2a, valueLength);
 }
 
 /** Appends a one-byte tag and a number or length. Zero is omitted, as protobuf requires. */
@@ -36,17 +58,16 @@ export function writeNumber(writer: ByteWriter, tag: number, value: Id): void {
   writeVarint(writer, value);
 }
 
-function contentBytes(key: Key, state: StoredState, lease: Id, keysOnly: boolean): number {
+function contentBytes(keyLength: number, state: Revisions, valueLength: number, lease: Id): number {
   const numbers = numberBytes(state.createRevision) + numberBytes(state.modRevision) + numberBytes(state.version);
-  return (
-    delimitedBytes(key.end - key.start) + numbers + (keysOnly ? 0 : delimitedBytes(state.length)) + numberBytes(lease)
-  );
+  return delimitedBytes(keyLength) + numbers + delimitedBytes(valueLength) + numberBytes(lease);
 }
 
 function delimitedBytes(length: number): number {
   return numberBytes(length) + length;
 }
 
-function numberBytes(value: Id): number {
+/** The bytes that {@link writeNumber} appends. */
+export function numberBytes(value: Id): number {
   return value === 0 ? 0 : 1 + varintBytes(value);
 }
