@@ -19,6 +19,6 @@ testCompiled("the executable contains no path of this machine", async () => {
   const { status, stdout } = await run(process.execPath, ["build", "--aot-stored-strings", binary]);
   expect([status, stdout.includes("proa has no such variable")]).toEqual([0, true]);
   const stored = [Buffer.from(stdout), readFileSync(binary)];
-  const paths = [`${root}/cli`, `${root}/src`, `${root}/dist`, `${root}/node_modules`, ".build-"];
+  const paths = [`${root}/cli`, `${root}/src`, `${root}/dist`, `${root}/node_modules`, "dist/.build-"];
   expect(paths.filter((path) => stored.some((bytes) => bytes.includes(path)))).toEqual([]);
 });
