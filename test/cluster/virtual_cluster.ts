@@ -3,6 +3,7 @@ import { type Client, connect } from "../../src/connect.ts";
 import { assert } from "../../src/lib/assert.ts";
 import type { ServeOptions } from "../../src/net/http/types.ts";
 import type { EtcdOptions } from "../../src/protocols/etcd/mod.ts";
+import { emptyQuery } from "../../src/service/access/freshness.ts";
 import type { ServiceLimits } from "../../src/service/limits.ts";
 import type { ValuePlan } from "../../src/sim/run/plan.ts";
 import { Session, type SessionOptions } from "../../src/sim/whole/clients/session.ts";
@@ -160,6 +161,11 @@ export class VirtualCluster extends Cluster {
       const agreed = ids.find((id) => views.every(({ ready, leader }) => ready && leader === id));
       return agreed !== undefined && this.at(agreed);
     });
+  }
+
+  /** After a lease read, followers wait a minute for the responses of `leader`, so that a test can lose one (rule C6). */
+  requireResponses(leader: VirtualNode): void {
+    leader.node.read(0, { queries: emptyQuery, count: 1, consistency: "lease" }, () => undefined);
   }
 
   /** Starts a node that waits to be added. */

@@ -89,6 +89,7 @@ test.each(largeWrites)("a follower delays a compaction until a %s has read its l
 test("a call whose result never arrives does not stop its node from applying the log", () =>
   withEtcdCluster(async (client, { client: library, cluster, leader, follower, world }) => {
     const { revision } = await put(client, "k/a", "");
+    cluster.requireResponses(leader);
     const response = rejection(remove(client, "k/", "k0"));
     while (leader.node.view(0).revision === revision) await world.sleep(0.1);
     world.sockets.blocked.add(linksBetween([follower.id], cluster.ids));

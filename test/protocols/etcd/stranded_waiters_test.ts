@@ -40,6 +40,7 @@ const release = (client: EtcdClient) => client.invoke("Lease/LeaseRevoke", { ID:
 /** Makes a call through `node`, which is cut off once the call has written its key. Returns the function that ends the fault. */
 async function loseResponse({ cluster, leader, world }: Scene, node: Scene["follower"], call: () => Promise<unknown>) {
   const { revision } = leader.node.view(0);
+  cluster.requireResponses(leader);
   const waiting = rejection(call());
   while (leader.node.view(0).revision === revision) await world.sleep(0.1);
   const reconnect = world.sockets.blocked.add(linksBetween([node.id], cluster.ids));
@@ -134,6 +135,7 @@ test("the key leaves if a call fails, and its retry on another node loses its re
     const { stranded, healthy, clients, cluster, leader, other, world } = scene;
     await strand(scene, stranded);
     const { revision } = leader.node.view(0);
+    cluster.requireResponses(leader);
     const retry = rejection(lock(clients[other.id - 1], 2));
     while (leader.node.view(0).revision === revision) await world.sleep(0.1);
     const reconnect = world.sockets.blocked.add(linksBetween([other.id], cluster.ids));
