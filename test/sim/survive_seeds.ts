@@ -2,7 +2,6 @@
 import { afterAll, expect } from "bun:test";
 import type { SeedRequest, SeedResult } from "../../cli/commands/sim/seed_worker.ts";
 import { SeedProcess } from "../../scripts/seeds/seed_process.ts";
-import { runsAllSetups } from "../helpers/all_setups.ts";
 import { firstSeed } from "../helpers/seeds.ts";
 
 /** One process of the executable for all tests of a file. */
@@ -12,11 +11,8 @@ export function shareProcess(): SeedProcess {
   return child;
 }
 
-/** The share of the new seeds that also run on the sources, where they take twice the CPU time. */
-const comparedShare = runsAllSetups ? 1 : 0.25;
-
 /**
- * No seed may fail, and the compared seeds must have the same result on the sources. A simulation in which nothing happens
+ * No seed may fail, and each must have the same result on the sources. A simulation in which nothing happens
  * finds nothing, so each count must exceed its mean in `floors`.
  */
 export async function surviveSeeds(child: SeedProcess, { count, isWhole }, floors): Promise<SeedResult[]> {
@@ -27,8 +23,7 @@ export async function surviveSeeds(child: SeedProcess, { count, isWhole }, floor
     const request = { seed: firstSeed + at, isWhole, isTraced: at === 0 };
     const result = await child.resultOf(request);
     // The sources also show whether a failure is a bug of proa or of the compiler.
-    const needsSources = at < comparedShare * count || result?.failure !== null;
-    if (needsSources && !Bun.deepEquals(result, await sources.run(request))) {
+    if (!Bun.deepEquals(result, await sources.run(request))) {
       const problem =
         result === null ? "the executable crashed or did not end" : await difference(child, sources, request);
       const commands = [child, sources].map((each) => `${each.commandOf(request)} --trace`).join("\nwith: ");
