@@ -8,9 +8,12 @@ test("a nested transaction whose key keeps changing fails after the request time
     world.network.conditions = healthyConditions(150); // fewer writes fit into the timeout
     const { library } = newSession();
     let isDone = false;
-    const writers = [1, 2, 3].map(async () => {
-      for (const writer = newSession().library; !isDone;) await writer.put("busy", "v");
-    });
+    // A write falls between each read and the transaction that follows it.
+    const writing = (async () => {
+      const puts = [];
+      for (; !isDone; await world.sleep(100)) puts.push(library.put("busy", "v"));
+      await Promise.all(puts);
+    })();
     const compare = [{ target: 2, result: 1, key: Buffer.from("busy"), mod_revision: 0 }];
     const nested = { compare, success: [{ request_put: { key: Buffer.from("result"), value: Buffer.from("v") } }] };
     await library.put("busy", "v");
@@ -19,7 +22,7 @@ test("a nested transaction whose key keeps changing fails after the request time
       .etcd(follower, call, { success: [{ request_txn: nested }] })
       .catch(String);
     isDone = true;
-    await Promise.all(writers);
+    await writing;
     expect(outcome).toContain("too many requests");
     expect(await library.get("result")).toBeNull();
   }));
