@@ -444,7 +444,8 @@ export class Node implements NodeService {
   forwardedWrites(group: GroupId, leader: NodeId): ForwardedWrites | null {
     if (!this.hosts(group)) return null;
     const { raft, forwarded } = this.groupOf(group);
-    return raft.view.options.followersCommit?.() === true && isQuorumWith(raft.view, leader) ? forwarded : null;
+    const { view } = raft;
+    return view.options.followersCommit?.() === true && view.isVoter && isQuorumWith(view, leader) ? forwarded : null;
   }
 
   announcedIndex(group: GroupId): Index {
