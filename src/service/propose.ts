@@ -170,22 +170,27 @@ function checkAsFollower(commands: Uint8Array): void {
   if (payloadError !== null) throw invalidRequest("write", `a replica could not apply the request: ${payloadError}`);
 }
 
-/** The check that a request must pass before it is proposed. Most requests need none. */
+/**
+ * The check that a request must pass before it is proposed. Most requests need none. A follower may have acknowledged
+ * writes that are still in the leader's backlog, so a verdict that they could change waits for them.
+ */
 function writeCheck({ node, group }: ServedGroup, { body, count }: ServiceRequest): WriteCheck | null {
   const quotaBytes = group === groupZero ? 0 : (node.spaces.byId(group)?.quotaBytes ?? 0);
-  // Commands add less than their own length.
-  const isNearQuota = quotaBytes > 0 && node.view(group).bytes + body.length > quotaBytes;
   const scans = mayScan(body, count);
-  if (!isNearQuota && !scans) return null;
+  if (quotaBytes === 0 && !scans) return null;
+  // Commands add less than their own length.
+  const mayExceedQuota = (bytes: number): boolean => quotaBytes > 0 && node.view(group).bytes + bytes > quotaBytes;
+  const announcedIndex = node.announcedIndex(group);
+  const isBehind = (): boolean => node.view(group).appliedIndex < announcedIndex;
+  if (!scans && !mayExceedQuota(body.length) && !isBehind()) return null;
   return function* (commands, backlogBytes) {
+    const mayWait = backlogBytes > 0;
     if (scans && (yield* node.scanCost(group, commands, backlogBytes)) > scanCostMax) {
-      const dependsOnBacklog = backlogBytes > 0 && (yield* node.scanCost(group, commands, 0)) <= scanCostMax;
+      const dependsOnBacklog = mayWait && (isBehind() || (yield* node.scanCost(group, commands, 0)) <= scanCostMax);
       return dependsOnBacklog ? "later" : scanCostError();
     }
-    const error = isNearQuota ? yield* quotaError({ node, group }, commands) : null;
-    // A follower may have acknowledged a deletion in the backlog.
-    const mayHaveRoom = backlogBytes > 0 && node.announcedIndex(group) > node.view(group).appliedIndex;
-    return error !== null && mayHaveRoom ? "later" : error;
+    if (mayWait && isBehind() && mayExceedQuota(backlogBytes + commands.length)) return "later";
+    return mayExceedQuota(commands.length) ? yield* quotaError({ node, group }, commands) : null;
   };
 }
 

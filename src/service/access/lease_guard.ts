@@ -55,7 +55,7 @@ const newIdsMax = 2 ** 22;
 export class LeaseGuard {
   /** For each group and lease, how many writes that attach keys each user has in flight. */
   private readonly inFlight = new Map<string, Map<string, number>>();
-  /** For the commands of a request, the entry that must be applied before they are denied. */
+  /** For the commands of a request, the entry that must be applied before they are checked. */
   private readonly awaitedIndexes = new WeakMap<Uint8Array, Index>();
 
   constructor(
@@ -87,13 +87,19 @@ export class LeaseGuard {
     const leases = node.leasesOf(group);
     if (!node.isEstablishedLeader(group) || contested.some((id) => this.isChanging({ group, id, user }, leases)))
       return "later";
+    // On a lease that is shared with other users, the verdict may depend on a write that only a follower has applied yet.
+    const awaitedIndex = this.awaitedIndexes.get(body) ?? node.announcedIndex(group);
+    const isShared = (id: number): boolean =>
+      firstUnwritable(leases, id, rights) !== null || this.isChanging({ group, id, user }, leases);
+    const judged = group === groupZero ? contested : [...contested, ...uses.renewed];
+    if (node.view(group).appliedIndex < awaitedIndex && judged.some(isShared)) {
+      this.awaitedIndexes.set(body, awaitedIndex);
+      return "later";
+    }
     for (const [id, keys] of uses.attached) {
       const isForeign = id !== newLease && firstUnwritable(leases, id, rights) !== null;
-      if (!isForeign || keys.every((key) => isAttached(leases, id, key))) continue;
-      // A follower may have acknowledged the deletion of the foreign key.
-      if (node.view(group).appliedIndex < this.awaitedIndexes.getOrInsert(body, node.announcedIndex(group)))
-        return "later";
-      throw foreignLeaseError(user, id, { ...access.denialScope(space), rights });
+      if (isForeign && !keys.every((key) => isAttached(leases, id, key)))
+        throw foreignLeaseError(user, id, { ...access.denialScope(space), rights });
     }
     return { commands: group === groupZero ? asUser() : withDenials(body, uses, { leases, rights, space }), begin };
   }
