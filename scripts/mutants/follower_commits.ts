@@ -57,38 +57,62 @@ export const followerCommitMutants: readonly Mutant[] = [
   }),
   loneBug("a lease reads the commit index", {
     file: reads,
-    find: "index: readIndexOf(state, leader), lease }",
-    replace: "index: state.log.commitIndex, lease }",
+    find: " && readIndexOf(state, leader) === index",
+    replace: "",
   }),
   loneBug("a follower reads the commit index", {
     file: reads,
-    find: "index: readIndexOf(state, leader), lease: false }",
-    replace: "index: state.log.commitIndex, lease: false }",
+    find: 'reader.kind === "remote" && id === reader.from',
+    replace: "true",
+  }),
+  loneBug("a silent follower has committed nothing", {
+    file: reads,
+    find: "progress.ackedRound >= round",
+    replace: "true",
+  }),
+  loneBug("a follower does not report its commit", {
+    file: "src/raft/follower.ts",
+    find: "state.countedIndex > message.commitIndex",
+    replace: "false",
+  }),
+  loneBug("a restart clears the announcements", {
+    file: "src/raft/progress.ts",
+    find: "this.countedIndex = Math.max(this.countedIndex, this.announcedIndex);",
+    replace: "",
   }),
   loneBug("a floor is set to the commit index", {
     file: reads,
-    find: "    ...(forFloor && { forFloor }),",
-    replace: "    ...(forFloor && { forFloor, index: Math.min(index, state.log.commitIndex) }),",
+    find: "if (index > state.log.commitIndex) return;",
+    replace: `for (const reader of confirmed.at(confirmed.length - 1).readers)
+      if (reader.kind === "remote" && reader.forFloor)
+        respondToRead(state, leader, { reader, index: state.log.commitIndex, lease: false });
+    if (index > state.log.commitIndex) return;`,
   }),
   loneBug("a pending read index commits", {
     file: reads,
     find: "if (!isPending && state.log",
     replace: "if (state.log",
   }),
-  wholeBug("a place holds for any term", {
-    file: forwarded,
-    find: "this.byIndex.get(index)?.term === term",
-    replace: "this.byIndex.has(index)",
-  }),
+  {
+    ...bug("a place holds for any term", {
+      file: forwarded,
+      find: "this.byIndex.get(index)?.term === term",
+      replace: "this.byIndex.has(index)",
+    }),
+    scenario: { file: "test/driver/forwarded_writes_test.ts", title: "no results of another leader" },
+  },
   wholeBug("the first result of the entry", { file: forwarded, find: "writer.u32(first);", replace: "writer.u32(0);" }),
   wholeBug("a write under an outdated policy is acknowledged", {
     file: "src/service/routing/router.ts",
     find: "if (areOutdated(results) || areAfterSeal(results)) return;",
     replace: "",
   }),
-  wholeBug("an administrative change is acknowledged", {
-    file: "src/service/propose.ts",
-    find: "isAdministrative || commands !== body",
-    replace: "commands !== body",
-  }),
+  {
+    ...bug("an administrative change is acknowledged", {
+      file: "src/service/propose.ts",
+      find: "isAdministrative || commands !== body",
+      replace: "commands !== body",
+    }),
+    scenario: { file: "test/service/follower_response_test.ts", title: "on administrative changes" },
+  },
 ];

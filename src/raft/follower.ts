@@ -50,6 +50,7 @@ export function stepFollower(
         round: message.round,
         ...(maybeQuiesceFollower(state, follower, message) && { quiescent: true }),
         ...(state.needsRepair && { needsRepair: true }),
+        ...(state.countedIndex > message.commitIndex && { countedIndex: state.countedIndex }),
       });
       return;
     default:

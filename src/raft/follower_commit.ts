@@ -22,13 +22,24 @@ export function mayCount(state: RaftState, leader: Leader, { to, progress }: Rec
   const { log, options } = state;
   // A lease read would have to wait for the announced entries, and so lose its advantage.
   if (options.followersCommit?.() !== true || leader.lease.isWanted(state.now, options)) return false;
-  if (progress.state !== "replicate" || progress.hasReverted) return false;
+  if (progress.state !== "replicate" || progress.hasReverted || progress.isLost) return false;
   return log.memberships.currentIndex <= log.commitIndex && isQuorumWith(state, to);
 }
 
-/** The last entry that any node may know to be committed, once the leader has committed in its term (rule R10). */
-export function readIndexOf({ log }: Readonly<RaftState>, leader: Leader): Index {
-  return Math.max(log.commitIndex, leader.announcedIndex);
+/**
+ * The last entry that a client may have seen before a read began (rule R10). A follower may have committed whatever was
+ * announced to it, unless it `hasReported` since then. A follower with a stalled disk therefore holds up no read.
+ */
+export function readIndexOf(
+  { log }: Readonly<RaftState>,
+  leader: Leader,
+  hasReported: (id: NodeId, progress: Progress) => boolean = () => false,
+): Index {
+  let index = log.commitIndex;
+  if (leader.announcedIndex <= index) return index;
+  for (const [id, progress] of leader.progress)
+    index = Math.max(index, progress.countedIndex, hasReported(id, progress) ? 0 : progress.announcedIndex);
+  return index;
 }
 
 /**
@@ -78,5 +89,6 @@ export function commitShared(state: RaftState, follower: Follower): void {
   const { log } = state;
   const index = Math.min(follower.leaderStoredIndex, log.stableIndex);
   if (index <= log.commitIndex || log.termAt(index) !== state.term || follower.leader === null) return;
+  state.countedIndex = index;
   commitUpTo(state, index, [Math.min(follower.leader, state.id), Math.max(follower.leader, state.id)]);
 }

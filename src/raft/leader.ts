@@ -3,7 +3,7 @@ import { announceStored } from "./follower_commit.ts";
 import { hasQuorumContact, quorumContactAt, startRound, wakeLearners } from "./heartbeats.ts";
 import { sendTimeoutNow, transferFromRemoved } from "./leadership_transfer.ts";
 import { maybeBind, maybeEndChange } from "./membership_change.ts";
-import { readsDeadline } from "./read_index.ts";
+import { readsDeadline, serveConfirmedReads } from "./read_index.ts";
 import { maybeHandOver } from "./repair.ts";
 import { replicateTo } from "./replication.ts";
 import type { Leader } from "./roles.ts";
@@ -59,6 +59,7 @@ export function leaderDeadline(state: RaftState, leader: Leader): Millis {
 export function flushLeader(state: RaftState, leader: Leader): void {
   maybeEndChange(state, leader);
   maybeBind(state, leader);
+  serveConfirmedReads(state, leader);
   if (state.now >= readsDeadline(state, leader)) startRound(state, leader);
   for (const [to, progress] of leader.progress) replicateTo(state, leader, { to, progress });
   announceStored(state, leader);

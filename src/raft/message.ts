@@ -136,6 +136,8 @@ export interface HeartbeatResponse extends Envelope {
   readonly quiescent?: boolean;
   /** Whether the sender is corrupt and needs a snapshot. Excludes `quiescent`. Only at feature level 7 and above. */
   readonly needsRepair?: boolean;
+  /** The last entry that the sender has committed by counting, if the heartbeat's commit index is lower (rule R10). */
+  readonly countedIndex?: Index;
   readonly round: number;
   readonly session: number;
   readonly boot: number;

@@ -38,6 +38,8 @@ export class Progress {
   commitIndexSent: Index = 0;
   /** The last entry that the leader has announced to this incarnation as stored (rule L16). */
   announcedIndex: Index = 0;
+  /** The last entry that the follower has reported as counted, or that an earlier incarnation may have counted (rule R10). */
+  countedIndex: Index = 0;
   /** The last entry with a write that the follower has forwarded. */
   awaitedIndex: Index = 0;
   /** Echoed by the follower. Responses from other sessions are ignored (rule L11). */
@@ -209,6 +211,7 @@ export class Progress {
     this.session = restarted.session;
     this.matchIndex = 0;
     this.commitIndexSent = 0;
+    this.countedIndex = Math.max(this.countedIndex, this.announcedIndex);
     this.announcedIndex = 0;
     this.cannotRead = false;
     this.hasReportedHealth = false;

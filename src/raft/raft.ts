@@ -476,8 +476,10 @@ export class Raft {
   ready({ takesCommitted }: { readonly takesCommitted: boolean } = { takesCommitted: true }): Ready | null {
     const { state } = this;
     if (state.role.kind === "leader") flushLeader(state, state.role);
-    else if (state.role.kind === "follower") forwardReads(state, state.role);
-    resolvePendingReads(state);
+    else if (state.role.kind === "follower") {
+      forwardReads(state, state.role);
+      resolvePendingReads(state, state.role);
+    }
     const persist = this.takePersist();
     const { messages, reads, chunkRequests, chunks } = state;
     const { entries: committed, isCopy: committedIsCopy } = state.log.takeCommitted(

@@ -26,12 +26,15 @@ export function read(
   state.busyAt = state.now;
   if (lease) leader.lease.onUsed(state.now);
   if (isConfirmed && committedInTerm(state)) {
-    respondToRead(state, leader, { reader, index: readIndexOf(state, leader), lease: false });
+    // The sender's own state has whatever it has committed.
+    const index = readIndexOf(state, leader, (id) => reader.kind === "remote" && id === reader.from);
+    respondToRead(state, leader, { reader, index, lease: false });
     return;
   }
   const isLeased =
     lease && committedInTerm(state) && leader.lease.holds(state.now, ackedRound(state, leader), state.options);
-  if (isLeased) respondToRead(state, leader, { reader, index: readIndexOf(state, leader), lease });
+  const index = state.log.commitIndex;
+  if (isLeased && readIndexOf(state, leader) === index) respondToRead(state, leader, { reader, index, lease });
   else leader.reads.add(reader);
 }
 
@@ -41,11 +44,11 @@ function respondToRead(
   { reader, ...response }: { readonly reader: Reader; readonly index: Index; readonly lease: boolean },
 ): void {
   const { index } = response;
-  const isPending = index > state.log.commitIndex;
   if (reader.kind === "local") {
-    (isPending ? state.pendingReads : state.reads).push({ token: reader.token, index });
+    state.reads.push({ token: reader.token, index });
     return;
   }
+  const isPending = index > state.log.commitIndex;
   const { from, request, boot, forFloor } = reader;
   leader.commitNotificationAt = Math.min(leader.commitNotificationAt, state.now); // the follower's read waits for this commit index
   state.send({
@@ -62,12 +65,12 @@ function respondToRead(
     announce(state, leader, { to: from, progress, index });
 }
 
-/** Resolves the reads whose index has been committed meanwhile (rule R10). */
-export function resolvePendingReads(state: RaftState): void {
-  const { pendingReads, log } = state;
-  if (pendingReads.length === 0) return;
-  state.pendingReads = [];
-  for (const read of pendingReads) (read.index > log.commitIndex ? state.pendingReads : state.reads).push(read);
+/** Resolves a follower's reads whose index has been committed meanwhile (rule R10). */
+export function resolvePendingReads({ log, reads }: RaftState, follower: Follower): void {
+  const { readsPending } = follower;
+  if (readsPending.length === 0) return;
+  follower.readsPending = [];
+  for (const read of readsPending) (read.index > log.commitIndex ? follower.readsPending : reads).push(read);
 }
 
 /**
@@ -82,7 +85,19 @@ export function readsDeadline(state: RaftState, { reads }: Leader): Millis {
 
 /** Answers the reads whose round a quorum has acknowledged. */
 export function confirmReads(state: RaftState, leader: Leader): void {
-  for (const { index, readers } of leader.reads.confirm(ackedRound(state, leader))) {
+  leader.reads.confirm(ackedRound(state, leader));
+  serveConfirmedReads(state, leader);
+}
+
+/** Answers the confirmed reads, once the leader has committed what any follower may have committed before them (rule R10). */
+export function serveConfirmedReads(state: RaftState, leader: Leader): void {
+  const { confirmed } = leader.reads;
+  for (let first = confirmed.peek(); first !== undefined; first = confirmed.peek()) {
+    const { round, readers } = first;
+    const reported = readIndexOf(state, leader, (_, progress) => progress.ackedRound >= round);
+    const index = Math.min(first.index, reported);
+    if (index > state.log.commitIndex) return;
+    confirmed.shift();
     for (const reader of readers) respondToRead(state, leader, { reader, index, lease: false });
   }
 }
@@ -154,15 +169,13 @@ export function stepReadIndexResponse(state: RaftState, follower: Follower, mess
     if (request > message.request) return;
     if (message.lease && !lease) continue; // these reads do not allow a lease
     follower.readsInFlight.delete(request);
-    for (const token of tokens) (isPending ? state.pendingReads : state.reads).push({ token, index });
+    for (const token of tokens) (isPending ? follower.readsPending : state.reads).push({ token, index });
   }
 }
 
 /** Fails all pending reads because leadership changed. The caller must retry them (rules R2 and R3). */
 export function failReads(state: RaftState): void {
   for (const token of takeWaitingReads(state)) state.reads.push({ token, index: null });
-  // The next leader's log may never reach their index.
-  for (const { token } of state.pendingReads.splice(0)) state.reads.push({ token, index: null });
 }
 
 function takeWaitingReads(state: RaftState): readonly number[] {
@@ -170,7 +183,9 @@ function takeWaitingReads(state: RaftState): readonly number[] {
   switch (role.kind) {
     case "follower": {
       const inFlight = [...role.readsInFlight.values()].flatMap((request) => request.tokens);
-      const tokens = [...inFlight, ...role.readsWaiting.map((read) => read.token)];
+      // The next leader's log may never reach the index of a pending read.
+      const tokens = [...inFlight, ...[...role.readsPending, ...role.readsWaiting].map((read) => read.token)];
+      role.readsPending = [];
       role.readsInFlight.clear();
       role.readsWaiting = [];
       return tokens;

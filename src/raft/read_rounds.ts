@@ -26,6 +26,8 @@ interface Round {
 export class ReadRounds {
   private waiting: Reader[] = [];
   private readonly rounds = new RingQueue<Round>();
+  /** The rounds that a quorum has acknowledged, and whose reads wait for a commit (rule R10). */
+  readonly confirmed = new RingQueue<Round>();
 
   /** Queues a reader for the next round. Rounds already in flight started too early for it (rule R2). */
   add(reader: Reader): void {
@@ -48,19 +50,20 @@ export class ReadRounds {
     this.waiting = [];
   }
 
-  /** Removes and returns the rounds up to `round`, which a quorum has acknowledged. */
-  confirm(round: number): readonly Round[] {
-    const confirmed: Round[] = [];
+  /** A quorum has acknowledged the rounds up to `round`. */
+  confirm(round: number): void {
     for (let first = this.rounds.peek(); first !== undefined && first.round <= round; first = this.rounds.peek()) {
-      confirmed.push(first);
+      this.confirmed.push(first);
       this.rounds.shift();
     }
-    return confirmed;
   }
 
   /** Removes all reads, which cannot be served after losing leadership, and returns the local tokens. */
   takeAll(): readonly number[] {
-    const readers = [...this.confirm(Infinity).flatMap((round) => round.readers), ...this.waiting];
+    this.confirm(Infinity);
+    const rounds: Round[] = [];
+    for (let first = this.confirmed.shift(); first !== undefined; first = this.confirmed.shift()) rounds.push(first);
+    const readers = [...rounds.flatMap((round) => round.readers), ...this.waiting];
     this.waiting = [];
     return readers.flatMap((reader) => (reader.kind === "local" ? [reader.token] : []));
   }

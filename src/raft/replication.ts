@@ -175,6 +175,7 @@ function onHeartbeatResponse(
     if (message.needsRepair === true) progress.needsRepair = true;
     else if (progress.needsRepair) progress.endRepair();
   }
+  progress.countedIndex = Math.max(progress.countedIndex, message.countedIndex ?? 0);
   progress.onRoundAcked(message.round, state.now);
   const windowLost = progress.onHeartbeatResponse({ now: state.now, heartbeatMs: state.options.heartbeatMs });
   if (windowLost) sendEmptyAppend(state, { to: message.from, progress });

@@ -15,6 +15,8 @@ export interface Follower {
   readsWaiting: WaitingRead[];
   /** Reads sent to the leader, in order of request number. A response also resolves earlier requests. */
   readonly readsInFlight: Map<number, InFlightReadIndex>;
+  /** Confirmed reads whose index is not known to be committed yet (rule R10). */
+  readsPending: { readonly token: number; readonly index: Index }[];
   /** When the latest request was last sent. */
   readsSentAt: Millis;
   /** The snapshot being received. The node does not campaign meanwhile (rule E8). */
@@ -49,6 +51,7 @@ export function newFollower(): Follower {
     leader: null,
     readsWaiting: [],
     readsInFlight: new Map(),
+    readsPending: [],
     readsSentAt: 0,
     receiving: null,
     leaderStoredIndex: 0,

@@ -61,8 +61,8 @@ export class RaftState {
   heldMessages: Message[] = [];
   /** Resolved reads not yet handed out. */
   reads: ReadState[] = [];
-  /** Confirmed reads whose index is not known to be committed yet (rule R10). */
-  pendingReads: { readonly token: number; readonly index: Index }[] = [];
+  /** The last entry that this incarnation has committed as a follower by counting its copies (rule L16). */
+  countedIndex: Index = 0;
   /** Chunks to read and send, and chunks to store, not yet handed out. */
   chunkRequests: ChunkRequest[] = [];
   chunks: InstallSnapshot[] = [];

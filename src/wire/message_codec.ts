@@ -253,10 +253,11 @@ function readHeartbeat(envelope: Envelope, fields: FieldReader): Heartbeat {
   };
 }
 
-/** `needsRepair` follows a `quiescent` that is false. Both are omitted unless one is true. */
+/** `needsRepair` and `countedIndex` follow a `quiescent` that is false. Trailing fields without a value are omitted. */
 function writeHeartbeatResponse(fields: Field[], message: HeartbeatResponse): void {
   fields.push(message.round, message.session, message.boot);
-  if (message.needsRepair === true) fields.push(false, true);
+  if (message.countedIndex !== undefined) fields.push(false, message.needsRepair === true, message.countedIndex);
+  else if (message.needsRepair === true) fields.push(false, true);
   else lastFlag.write(fields, message.quiescent);
 }
 
@@ -265,8 +266,9 @@ function readHeartbeatResponse(envelope: Envelope, fields: FieldReader): Heartbe
   const message = { ...envelope, kind: "HeartbeatResponse", round, session, boot } as const;
   if (!fields.hasMore) return message;
   if (fields.flag()) return { ...message, quiescent: true };
-  if (!fields.flag()) throw new CorruptError("a flag that must be omitted when false");
-  return { ...message, needsRepair: true };
+  const needsRepair = fields.flag();
+  if (!needsRepair && !fields.hasMore) throw new CorruptError("a flag that must be omitted when false");
+  return { ...message, ...(needsRepair && { needsRepair }), ...(fields.hasMore && { countedIndex: fields.integer() }) };
 }
 
 /**

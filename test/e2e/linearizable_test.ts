@@ -61,7 +61,7 @@ async function commitsByFollower(cluster: ProcessCluster, id: number): Promise<n
   return events.match(/"stored_by":\[\d/g)?.length ?? 0;
 }
 
-test("writes and reads through all nodes are linearizable under delays, one-way cuts, pauses and crashes", async () => {
+test("L16 writes and reads through all nodes are linearizable under delays, one-way cuts, pauses and crashes", async () => {
   const cluster = await ProcessCluster.start(3, [], { allowsFaults: true });
   await withLogs(cluster, async () => {
     const { ids } = cluster;

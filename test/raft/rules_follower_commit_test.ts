@@ -11,8 +11,8 @@ function ledGroup(options: Partial<ClusterOptions> = {}): Cluster {
   return led({ voters: 3, directories: true, ...options, limits: { ...limits, ...options.limits } });
 }
 
-function commits(cluster: Cluster): readonly Index[] {
-  return cluster.ids.map((id) => cluster.raft(id).view.log.commitIndex);
+function commits(cluster: Cluster, ids = cluster.ids): readonly Index[] {
+  return ids.map((id) => cluster.raft(id).view.log.commitIndex);
 }
 
 /** Node 2 commits a new entry. No other node hears of it, and the acknowledgement stays in the network. */
@@ -146,7 +146,8 @@ test("R10 the first lease read covers the announced entries, and ends the announ
   const first = cluster.read(1, { lease: true });
   cluster.deliver();
   const leased = cluster.read(1, { lease: true });
-  expect([cluster.pool, cluster.readIndex(1, first), cluster.readIndex(1, leased)]).toEqual([[], undefined, undefined]);
+  cluster.deliver();
+  expect([cluster.readIndex(1, first), cluster.readIndex(1, leased)]).toEqual([undefined, undefined]);
   for (const message of acknowledgements) cluster.step(message);
   expect([cluster.readIndex(1, first), cluster.readIndex(1, leased)]).toEqual([index, index]);
 
@@ -195,5 +196,45 @@ test("R10 the floor of a node that has forgotten covers what it may have committ
   cluster.timeout(1);
   for (const kind of ["Heartbeat", "HeartbeatResponse", "ReadIndex", "Heartbeat", "HeartbeatResponse"] as const)
     cluster.deliverOnce({ kind });
-  expect(cluster.take({ kind: "ReadIndexResponse" })).toMatchObject([{ forFloor: true, index, isPending: true }]);
+  expect(cluster.take({ kind: "ReadIndexResponse" })).toEqual([]);
+  cluster.runUntil(() => cluster.pool.length === 0 && cluster.raft(1).view.log.commitIndex === index, 1000);
+  expect(cluster.raft(2).view.floor).toBeNull();
+});
+
+test("R10 a follower whose disk stalls holds up no read, even if the other follower is down", () => {
+  const cluster = ledGroup();
+  cluster.crash(3);
+  cluster.run(2 * testLimits.electionTimeoutMs);
+  const [before] = commits(cluster, [1]);
+  cluster.node(2).autoDisk = false;
+  cluster.propose(1, "x=1");
+  cluster.deliver();
+  expect(cluster.progress(1, 2).announcedIndex).toBe(before + 1);
+  for (const [id, lease] of [
+    [1, false],
+    [2, false],
+    [1, true],
+    [1, true],
+  ] as const) {
+    const token = cluster.read(id, { lease });
+    cluster.deliver();
+    expect(cluster.readIndex(id, token)).toBe(before);
+  }
+});
+
+test("R10 a follower that has restarted cannot report what it had committed before", () => {
+  const cluster = ledGroup();
+  const index = commitOnFollower(cluster);
+  cluster.take();
+  cluster.restart(2);
+  const token = cluster.read(1);
+  for (let round = 0; round < 3; round++) {
+    cluster.deliver({ kind: "Heartbeat" });
+    cluster.deliver({ kind: "HeartbeatResponse" });
+    cluster.take();
+    cluster.timeout(1);
+  }
+  expect([cluster.progress(1, 2).boot, cluster.readIndex(1, token)]).toEqual([2, undefined]);
+  cluster.run(1000);
+  expect(cluster.readIndex(1, token)).toBe(index);
 });

@@ -5,7 +5,7 @@ import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { withEtcdCluster } from "../protocols/etcd/etcd_cluster.ts";
 import { put } from "../protocols/etcd/kv_calls.ts";
-import { basic, enableUsers, errorIn, send } from "./users.ts";
+import { basic, enableUsers, send } from "./users.ts";
 
 /** Much less than an election timeout, and much more than two round trips. */
 const patienceMs = 200;
@@ -30,7 +30,7 @@ async function isAnsweredByFollower(scene: Scene, ...[call, options]: [string, P
   return isEarly;
 }
 
-test("a follower responds to a write over HTTP before the leader has committed it", () =>
+test("C6 a follower responds to a write over HTTP before the leader has committed it", () =>
   inVirtualTime(async (scene) => {
     const calls = [
       ["PUT /v1/kv/k", { body: "v" }],
@@ -93,13 +93,8 @@ test("a write that only a follower has acknowledged survives the loss of the lea
 
 test("a follower responds for a user and in a space, but waits for the leader on administrative changes", () =>
   inVirtualTime(async (scene) => {
-    const { leader, follower, other, cluster } = scene;
-    await enableUsers(leader, follower, other);
-    const [root, writer] = [basic("root"), basic("writer")];
-    await send(leader.url, "POST /v1/spaces", { body: { name: "team" }, headers: root });
-    await send(leader.url, "PUT /v1/spaces/team/kv/k", { body: "v", headers: root });
-    await send(leader.url, "POST /v1/spaces/team/leader/transfer", { body: { to: leader.id }, headers: root });
-    await until(() => cluster.nodes.every(({ node }) => node.view(1).leader === leader.id));
+    const { follower } = scene;
+    await withTeam(scene);
     // The policy's lease needs a read of `default`, which the deaf leader could not confirm.
     await send(follower.url, "PUT /v1/spaces/team/kv/k", { body: "v", headers: root });
     expect(await isAnsweredByFollower(scene, "PUT /v1/spaces/team/kv/k", { body: "w", headers: root })).toBe(true);
@@ -120,31 +115,106 @@ test("the leader responds in a cluster of five, at the level of the previous rel
   });
 });
 
-test("the leader refuses no write for a quota or a foreign key that an acknowledged deletion has cleared", () =>
+const [root, writer] = [basic("root"), basic("writer")];
+
+/** Users, and the space `team`, which has the same leader and the same permissions as `default`. */
+async function withTeam({ cluster, leader, follower, other }: Scene, settings = {}): Promise<void> {
+  await enableUsers(leader, follower, other);
+  const rights = [{ access: "readwrite", prefix: "app/", space: "team" }];
+  for (const [call, body] of [
+    ["POST /v1/spaces", { name: "team", ...settings }],
+    ["POST /v1/roles", { name: "team", rights }],
+    ["PATCH /v1/users/writer", { grant: ["team"] }],
+    ["PUT /v1/spaces/team/kv/k", "v"],
+    ["POST /v1/spaces/team/leader/transfer", { to: leader.id }],
+  ] as const)
+    expect((await send(leader.url, call, { body, headers: root })).status, call).toBeLessThan(300);
+  await until(() => cluster.nodes.every(({ node }) => node.view(1).leader === leader.id));
+}
+
+type Call = readonly [call: string, options: Parameters<typeof send>[2]];
+
+/** The status of `next`, which reaches the leader when only the follower has applied `first`. */
+async function statusAfter(scene: Scene, first: Call, next: Call): Promise<number> {
+  const { cluster, world, leader, follower } = scene;
+  await send(leader.url, "GET /v1/spaces/team/kv/k", { headers: root }); // renews the lease on the policy
+  deafenLeader(scene);
+  expect((await send(follower.url, ...first)).status).toBe(200);
+  const response = send(leader.url, ...next);
+  await world.sleep(20);
+  cluster.heal();
+  const { status } = await response;
+  await world.sleep(1000);
+  return status;
+}
+
+test("a quota counts the writes that only a follower has acknowledged", () =>
   inVirtualTime(async (scene) => {
-    const { leader, follower, other, cluster, world } = scene;
-    await enableUsers(leader, follower, other);
-    const [root, writer] = [basic("root"), basic("writer")];
-    const big = "v".repeat(600_000);
-    await send(leader.url, "POST /v1/spaces", { body: { name: "team", quota_bytes: 1_000_000 }, headers: root });
-    await send(leader.url, "PUT /v1/spaces/team/kv/a", { body: big, headers: root });
-    await send(leader.url, "POST /v1/spaces/team/leader/transfer", { body: { to: leader.id }, headers: root });
-    await until(() => cluster.nodes.every(({ node }) => node.view(1).leader === leader.id));
-    const lease = (await send(leader.url, "POST /v1/leases", { body: { ttl: "1h" }, headers: writer })).answer.id;
-    await send(leader.url, `PUT /v1/kv/foreign?lease=${lease}`, { body: "v", headers: root });
-    const cases = [
-      ["DELETE /v1/spaces/team/kv/a", "PUT /v1/spaces/team/kv/b", { body: big, headers: root }, "QUOTA_EXCEEDED"],
-      ["DELETE /v1/kv/foreign", `PUT /v1/kv/app/k?lease=${lease}`, { body: "v", headers: writer }, "FORBIDDEN"],
-    ] as const;
-    for (const [deletion, write, options, code] of cases) {
-      expect(errorIn((await send(follower.url, write, options)).answer).code).toBe(code);
-      deafenLeader(scene);
-      expect((await send(follower.url, deletion, { headers: root })).status).toBe(200);
-      const written = send(leader.url, write, options);
-      await world.sleep(20);
-      cluster.heal();
-      expect((await written).status).toBe(200);
+    await withTeam(scene, { quota_bytes: 10_000 });
+    const putOf = (key: string): Call => [`PUT /v1/spaces/team/kv/${key}`, { body: "v".repeat(6000), headers: root }];
+    expect(await statusAfter(scene, putOf("a"), putOf("b"))).toBe(507);
+    expect(await statusAfter(scene, ["DELETE /v1/spaces/team/kv/a", { headers: root }], putOf("b"))).toBe(200);
+  }));
+
+test("the cost of a transaction omits the keys whose deletion only a follower has acknowledged", () =>
+  inVirtualTime(async (scene) => {
+    await withTeam(scene);
+    const txn = (body: object): Call => ["POST /v1/txn?large=true", { body, headers: root }];
+    for (let batch = 0; batch < 8; batch++) {
+      const then = Array.from({ length: 1000 }, (_, at) => ({ op: "put", key: `p/${batch}/${at}`, value: "" }));
+      await send(scene.leader.url, ...txn({ then }));
     }
+    const scan = txn({
+      compare: Array(100).fill({ prefix: "p/", target: "version", is: "<", number: 5 }),
+      then: [{ op: "put", key: "z", value: "" }],
+    });
+    expect((await send(scene.follower.url, ...scan)).status).toBe(413);
+    expect(await statusAfter(scene, txn({ then: [{ op: "del", prefix: "p/" }] }), scan)).toBe(200);
+  }));
+
+test.each(["/v1", "/v1/spaces/team"])("the permissions on a lease follow acknowledged writes under %s", (base) =>
+  inVirtualTime(async (scene) => {
+    await withTeam(scene);
+    const { url } = scene.leader;
+    const cases = [
+      [["foreign", "app/own"], "DELETE kv/foreign", "DELETE leases/ID", 200],
+      [["foreign"], "PUT kv/app/own?lease=ID", "POST leases/ID/keep-alive", 200],
+      [["foreign"], "DELETE kv/foreign", "PUT kv/app/own?lease=ID", 200],
+      [[], "PUT kv/foreign?lease=ID", "DELETE leases/ID", 403],
+      [["foreign", "app/own"], "DELETE kv/app/own", "POST leases/ID/keep-alive", 403],
+      [["foreign", "app/own"], "DELETE kv/app/own", "PUT kv/app/own?lease=ID", 403],
+    ] as const;
+    for (const [keys, first, next, status] of cases) {
+      const { id } = (await send(url, `POST ${base}/leases`, { body: { ttl: "1h" }, headers: root })).answer;
+      const callOf = (call: string, headers: typeof root): Call => [
+        call.replace(" ", ` ${base}/`).replace("ID", String(id)),
+        { headers, ...(call.startsWith("PUT") && { body: "v" }) },
+      ];
+      for (const key of keys) await send(url, ...callOf(`PUT kv/${key}?lease=ID`, root));
+      expect([first, next, await statusAfter(scene, callOf(first, root), callOf(next, writer))]).toEqual([
+        first,
+        next,
+        status,
+      ]);
+    }
+  }),
+);
+
+test("reads and other spaces keep working while one node is down and the disk of the other follower hangs", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster, world, leader, follower, other } = scene;
+    await send(leader.url, "POST /v1/spaces", { body: { name: "own", voters: [leader.id] } });
+    await send(leader.url, "PUT /v1/spaces/own/kv/k", { body: "v" });
+    await send(leader.url, "PUT /v1/kv/k", { body: "old" });
+    cluster.kill(other.id);
+    await world.sleep(2000);
+    follower.disk.hang();
+    const stalled = send(follower.url, "PUT /v1/kv/k", { body: "new" });
+    await world.sleep(500);
+    for (const { url } of [leader, follower]) expect((await send(url, "GET /v1/kv/k")).answer.text).toBe("old");
+    expect((await send(leader.url, "PUT /v1/spaces/own/kv/k", { body: "w" })).status).toBe(200);
+    follower.disk.release();
+    expect((await stalled).status).toBe(200);
   }));
 
 /** The mean round trips of a put and of a get, through the leader and a follower, beside writes through all nodes. */

@@ -141,6 +141,8 @@ export function sampleMessages({ from, to }: { readonly from: number; readonly t
     { kind: "Heartbeat", ...route, term: 8, commitIndex: 0, round: 1, session: 2, leaseMs: 400 },
     { kind: "HeartbeatResponse", ...route, term: 8, round: 1, session: 2, boot: 1 },
     { kind: "HeartbeatResponse", ...route, term: 8, round: 1, session: 2, boot: 1, needsRepair: true },
+    { kind: "HeartbeatResponse", ...route, term: 8, round: 1, session: 2, boot: 1, countedIndex: largest },
+    { kind: "HeartbeatResponse", ...route, term: 8, round: 1, session: 2, boot: 1, needsRepair: true, countedIndex: 3 },
     { kind: "ReadIndex", ...route, term: 8, request: 9, boot: 1, lease: true },
     { kind: "ReadIndexResponse", ...route, term: 8, request: 9, boot: 1, index: 77, lease: true },
     { kind: "ReadIndexResponse", ...route, term: 8, request: 9, boot: 1, index: 77, lease: false },

@@ -2,7 +2,7 @@
 import { mark } from "../../lib/simulation.ts";
 import { unknownFloor } from "../../raft/mod.ts";
 import { featureLevels } from "../../wire/mod.ts";
-import { pick, shuffled } from "../run/random_draws.ts";
+import { happens, pick, shuffled } from "../run/random_draws.ts";
 import { DirectedClient } from "../workload/directed_client.ts";
 import type { Host } from "../world/host.ts";
 import { electWithoutReplication } from "./comeback.ts";
@@ -26,8 +26,9 @@ export function commitAlone(scene: Scene): void {
   );
   const cast = { leader, first, second, client: new DirectedClient(cluster, random) };
   using cleanUp = new DisposableStack();
-  cleanUp.defer(() => second.disk.release());
-  pick(random, [readBesideLoneCommit, readBesideLoneCommit, outliveAnnouncement, restartUnnoticed])(scene, cast);
+  for (const { disk } of [first, second]) cleanUp.defer(() => disk.release());
+  pick(random, [readBesideLoneCommit, reportLoneCommit, outliveAnnouncement, restartUnnoticed])(scene, cast);
+  mark("commit: a follower was ahead of its leader");
 }
 
 /** The other follower confirms the leader but stores nothing, so every kind of read meets a commit that the leader lacks. */
@@ -39,7 +40,6 @@ function readBesideLoneCommit(scene: Scene, { leader, first, second, client }: C
   scene.connectOnly([...star(leader, [second]), { from: leader.id, to: first.id }]);
   client.put(leader, () => undefined);
   scene.until("a follower is first", () => first.state.log.appliedIndex > leader.state.log.commitIndex);
-  mark("commit: a follower is ahead of its leader");
   scene.connectOnly(star(leader, [second]));
   // Only the leader stores this entry, so its announcement must not pass for a commit.
   const index = leader.state.log.lastIndex + 1;
@@ -48,9 +48,9 @@ function readBesideLoneCommit(scene: Scene, { leader, first, second, client }: C
   client.get(second);
   // The first read starts a round, and the second has its lease.
   for (const _ of ["round", "lease"]) {
-    const waiting = leader.state.pendingReads.length;
+    const waiting = confirmedRounds(leader);
     client.get(leader, "lease");
-    scene.until("the read is confirmed", () => leader.state.pendingReads.length > waiting);
+    scene.until("the read is confirmed", () => confirmedRounds(leader) > waiting);
   }
 
   cluster.failPermanently(first);
@@ -58,7 +58,36 @@ function readBesideLoneCommit(scene: Scene, { leader, first, second, client }: C
   cluster.resume(first);
   first.input(() => first.node?.raiseFloor(0, unknownFloor));
   scene.connectOnly(star(leader, [first, second]));
-  scene.until("the leader is confirmed", () => first.node !== null && first.state.floor?.term !== Infinity);
+  const waiting = confirmedRounds(leader);
+  scene.until("the leader is confirmed", () => confirmedRounds(leader) > waiting);
+  scene.drain();
+}
+
+/** The follower's acknowledgement is lost, but it responds to the round of a read, perhaps after a restart. */
+function reportLoneCommit(scene: Scene, { leader, first, second, client }: Cast): void {
+  const { cluster, random } = scene;
+  scene.connectOnly([{ from: leader.id, to: first.id }]);
+  client.put(leader, () => undefined);
+  scene.until("a follower is first", () => first.state.log.appliedIndex > leader.state.log.commitIndex);
+  scene.drain();
+  if (happens(random, 0.5)) {
+    cluster.failPermanently(first);
+    cluster.resume(first);
+    scene.until("the follower has restarted", () => first.node !== null && first.disk.isIdle);
+  }
+  // Neither follower can acknowledge the entry again behind a write that hangs.
+  for (const { disk } of [first, second]) disk.hang();
+  client.put(leader, () => undefined);
+  scene.connectOnly(star(leader, [first, second]));
+  for (let count = 0; count < 4; count++) {
+    client.get(leader);
+    scene.drain();
+    scene.drain();
+  }
+}
+
+function confirmedRounds({ state: { role } }: Host): number {
+  return role.kind === "leader" ? role.reads.confirmed.length : 0;
 }
 
 /** The entry is lost, and its announcement arrives. The next leader is slow to store its own entry at that index. */
@@ -71,7 +100,6 @@ function outliveAnnouncement(scene: Scene, { leader, first, second, client }: Ca
   const isAnnounced = ({ role } = first.state): boolean => role.kind === "follower" && role.leaderStoredIndex >= index;
   scene.until("the announcement has arrived", isAnnounced);
   electWithoutReplication(scene, { candidate: second, voters: [first], former: leader });
-  mark("commit: a follower is ahead of its leader");
   second.disk.hang();
   scene.connectOnly(star(second, [first]));
   scene.until("the follower has the new entry", () => first.state.log.stableIndex >= index);
@@ -88,6 +116,5 @@ function restartUnnoticed(scene: Scene, { leader, first, second, client }: Cast)
   client.put(leader, () => undefined);
   const isStored = (): boolean => first.node !== null && first.state.log.stableIndex >= index;
   scene.until("the entry is announced and stored", () => isStored() && (leader.node?.announcedIndex(0) ?? 0) >= index);
-  mark("commit: a follower is ahead of its leader");
   scene.drain();
 }

@@ -46,7 +46,7 @@ function detail(message: Message): string {
     case "Heartbeat":
       return ` round ${message.round}, commit ${message.commitIndex}`;
     case "HeartbeatResponse":
-      return ` round ${message.round}${message.needsRepair === true ? ", needs repair" : ""}`;
+      return ` round ${message.round}${message.needsRepair === true ? ", needs repair" : ""}${message.countedIndex === undefined ? "" : `, counted ${message.countedIndex}`}`;
     case "ReadIndex":
       return ` #${message.request}${message.lease ? " with a lease" : ""}`;
     case "ReadIndexResponse":

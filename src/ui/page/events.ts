@@ -171,7 +171,7 @@ function enqueueEvent({ id, time, node, term, facts, text, ...event }: EventJson
     text,
     isMajor: majorKinds.has(kind) && (kind !== "stepped-down" || facts["role"] === "leader"),
     isLeaderEvent: isCommit || leaderKinds.has(kind),
-    // A follower's commit event only repeats the leader's.
+    // A commit that a follower only learns repeats the leader's.
     isStep: stepKinds.has(kind) || (kind === "committed" && !isCommit),
   });
 }

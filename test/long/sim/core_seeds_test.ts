@@ -35,7 +35,7 @@ test("a seed reproduces the same run with or without tracing", async () => {
 const episodeMarks = {
   comebacks: "write: pending when its node leads again",
   "late-returns": "write: entry skipped by a snapshot",
-  "lone-commits": "commit: a follower is ahead of its leader",
+  "lone-commits": "commit: a follower was ahead of its leader",
   "entry-rot": "repair: entry from a peer",
   "space-rot": "scrub: repair in a later space",
   "lost-values": "repair: entry waits for a peer",
