@@ -18,11 +18,11 @@ import { proaCommand } from "./proa.ts";
 
 const noStrace = missing(["strace"]);
 const recordName = "..proa-watch-11cd0952";
-/** These names make a record so large that it is amended, not replaced. */
+/** These names make a record so large that it keeps a spare. */
 const longNames = Array.from({ length: 17 }, (_, at) => String(at).padEnd(250, "x"));
 
-function watchOf(path: string, isRepeated: boolean): WrittenFiles {
-  return new WrittenFiles({ path, prefix: Buffer.from("app/"), space: "default", reloads: false, isRepeated });
+function watchOf(path: string, isRepeated: boolean, reloads = false): WrittenFiles {
+  return new WrittenFiles({ path, prefix: Buffer.from("app/"), space: "default", reloads, isRepeated });
 }
 
 function itemOf(name: string, value = "1"): KeyValue {
@@ -46,6 +46,7 @@ test.skipIf(noStrace !== null)(`a put, a new key and a delete touch only their o
       await client.txn({ then: names.map((name) => ({ put: `app/${name}`, value: "" })) }, { large: true });
       const changes = [
         () => client.put("app/key1", "2"),
+        () => client.put("app/key1", "3"),
         () => client.put("app/new", "1"),
         () => client.put("app/folder/new", "1"),
         () => client.delete("app/key2"),
@@ -68,8 +69,10 @@ test.skipIf(noStrace !== null)(`a put, a new key and a delete touch only their o
       expect(calls.filter((call) => call.includes('"out/key100"') || /^getdents64\(\d+<[^>]*out>/.test(call))).toEqual(
         [],
       );
-      const writtenBytes = calls.map((call) => Number(/^write\(\d+<[^>]*\/out\/.* = (\d+)$/.exec(call)?.[1] ?? 0));
-      expect(Math.sumPrecise(writtenBytes)).toBeWithin(1, 1000);
+      const isRecordWrite = (call: string): boolean => /^write\(\d+<[^>]*\/out\/.*"\{\\"vers/.test(call);
+      // The first reload writes the record once. Each of the four changes of names writes it with both values of `reload`.
+      expect(calls.filter(isRecordWrite)).toHaveLength(1 + 4 * 2);
+      expect(fs.readdirSync(join(cwd, "out")).filter((name) => name.startsWith("..proa"))).toEqual([recordName]);
     }),
   ),
 );
@@ -142,18 +145,26 @@ test("a batch undoes an edit in a directory that was replaced by its copy, and o
     }
   }));
 
-test("reads the amendments of a record, and ignores a torn last line", () =>
-  inTempDirectory(async (root) => {
-    for (const name of ["first", "given up", "added", "torn"]) fs.writeFileSync(join(root, name), "");
-    const lines = [
-      '{"version":1,"reload":false,"files":["first","given up"]}',
-      '{"reload":true,"files":["added"],"removed":["given up"]}',
-      '{"reload":false,"files":["torn"],"remo',
-    ];
-    fs.writeFileSync(join(root, recordName), lines.join("\n"));
-    const watch = watchOf(root, false);
-    watch.update([], "lineage");
-    expect([watch.needsReload, treeOf(root)]).toEqual([true, { "/given up": "", "/torn": "" }]);
+test("a large record stays one JSON value with the pending reload, and a hard link to it never changes", () =>
+  inTempDirectory(async (directory) => {
+    const [root, record] = [join(directory, "out"), join(directory, "out", recordName)];
+    const watch = watchOf(root, true, true);
+    const ballast = longNames.map((name) => itemOf(name));
+    const backups = new Map<string, string>();
+    const check = (reload: boolean, files: readonly string[]): void => {
+      const [text, backup] = [fs.readFileSync(record, "utf8"), join(directory, `backup${backups.size}`)];
+      expect(JSON.parse(text)).toEqual({ version: 1, reload, files, lineage: "lineage" });
+      fs.linkSync(record, backup);
+      backups.set(backup, text);
+    };
+    for (const [step, names] of [["a"], ["a"], ["a"], ["a", "b"], ["a", "b"], ["b"], ["b"], ["b"]].entries()) {
+      watch.update([...ballast, ...names.map((name) => itemOf(name, String(step)))], "lineage");
+      check(true, [...longNames, ...names]);
+      if (step === 6) watchOf(root, false); // another run removes the spare
+      watch.onReloaded();
+      check(false, [...longNames, ...names]);
+    }
+    for (const [backup, text] of backups) expect(fs.readFileSync(backup, "utf8")).toBe(text);
   }));
 
 function sharesSyncs(): boolean {

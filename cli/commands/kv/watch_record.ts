@@ -1,12 +1,19 @@
 /**
- * The record of `proa kv watch --write`: which files belong to keys, and whether a reload is due. Its first line is the whole
- * record. A large record takes each later change as one more line, so that a change does not cost a line for each file.
+ * The record of `proa kv watch --write`: which files belong to keys, and whether a reload is due. Its file is only replaced,
+ * never modified, because a backup may have a hard link to that file.
  */
 import * as fs from "node:fs";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { whyNotAPath } from "../../export/formats.ts";
 import { jsonLine } from "../../output/output.ts";
-import { ownerForFilesIn, replaceFiles } from "../../../src/lib/atomic_file.ts";
+import {
+  ownerForFilesIn,
+  removeAtExit,
+  removeTemporary,
+  replaceFiles,
+  syncUserDirectory,
+  temporarySuffix,
+} from "../../../src/lib/atomic_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import type { Rollback } from "../../../src/lib/rollback.ts";
@@ -26,16 +33,18 @@ interface Amendment {
   readonly origin?: Origin;
 }
 
-/** A smaller record is replaced as a whole, which writes no more blocks than a line does. */
-const amendedBytesMin = 4096;
+/** A smaller record keeps no spare, because writing it takes only one block. */
+const sparedBytesMin = 4096;
 
 export class FileRecord {
   reload = false;
   /** The paths under the root that belong to keys. Those of directories end with a slash. */
   readonly files = new Set<string>();
   origin: Origin = { lineage: null, aliases: [] };
-  /** The file that holds exactly this record, and how many bytes may still be appended. Null if it must be compared. */
-  private saved: { readonly signature: string; readonly roomBytes: number } | null = null;
+  /** The file that holds exactly this record. Null if it must be compared. */
+  private saved: { readonly signature: string; readonly isLarge: boolean } | null = null;
+  /** The signature of a temporary file that holds this record with the opposite `reload`. */
+  private spare: string | null = null;
 
   /** Throws USAGE if the file is not a record. */
   constructor(
@@ -44,18 +53,12 @@ export class FileRecord {
   ) {
     const status = fs.lstatSync(path, { throwIfNoEntry: false });
     if (status === undefined) return;
-    const lines = status.isFile() ? fs.readFileSync(path, "utf8").trimEnd().split("\n") : [];
-    const [first, ...amendments] = lines.map((line) => parseJson(Buffer.from(line)));
-    // A crash can tear only the last line, and no file has changed on the strength of that line.
-    if (!isRecord(amendments.at(-1))) amendments.pop();
-    if (!isRecord(first) || first["version"] !== 1 || !Array.isArray(first["files"]) || !amendments.every(isRecord))
+    const saved = status.isFile() ? parseJson(fs.readFileSync(path)) : null;
+    if (!isRecord(saved) || saved["version"] !== 1 || !Array.isArray(saved["files"]))
       throw new ProaError("USAGE", `Cannot read the list of written files in ${path}`, { hint: "delete it" });
-    const lineage = typeof first["lineage"] === "string" ? first["lineage"] : null;
-    this.origin = { lineage, aliases: textsOf(first["aliases"]) };
-    for (const saved of [first, ...amendments]) {
-      const added = textsOf(saved["files"]).filter((name) => whyNotAPath(name.replace(/\/$/, "")) === null);
-      this.apply({ reload: saved["reload"] === true, added, removed: textsOf(saved["removed"]) });
-    }
+    const lineage = typeof saved["lineage"] === "string" ? saved["lineage"] : null;
+    const added = textsOf(saved["files"]).filter((name) => whyNotAPath(name.replace(/\/$/, "")) === null);
+    this.apply({ reload: saved["reload"] === true, added, origin: { lineage, aliases: textsOf(saved["aliases"]) } });
   }
 
   /** Changes the record durably. Throws LOCAL_RESOURCE; without `rollback`, the next call then saves this change too. */
@@ -71,15 +74,15 @@ export class FileRecord {
     });
     this.apply({ reload, added, removed, origin });
     // Another run may have replaced the file, and a user may have deleted it.
-    if (saved?.signature === this.signature() && JSON.stringify(origin) === JSON.stringify(former.origin)) {
-      if (reload === former.reload && added.length + removed.length === 0) return;
-      const line = Buffer.from(jsonLine({ reload, files: added, removed }));
-      this.saved = null;
-      if (line.length <= saved.roomBytes && files.size > 0 && this.append(line, rollback)) {
-        this.saved = { signature: this.signature(), roomBytes: saved.roomBytes - line.length };
-        return;
-      }
-    }
+    const hasSameFiles =
+      saved?.signature === signatureOf(this.path) &&
+      added.length + removed.length === 0 &&
+      JSON.stringify(origin) === JSON.stringify(former.origin);
+    if (hasSameFiles && reload === former.reload) return;
+    this.saved = null;
+    if (hasSameFiles && saved.isLarge) return this.swap(rollback);
+    this.spare = null;
+    for (const flag of [false, true]) removeTemporary(this.sparePath(flag));
     this.replace(rollback);
   }
 
@@ -90,25 +93,27 @@ export class FileRecord {
     for (const name of removed) this.files.delete(name);
   }
 
-  /** False after a system error, which may have left a torn line. */
-  private append(line: Uint8Array, rollback?: Rollback): boolean {
-    const { O_WRONLY, O_APPEND, O_NOFOLLOW } = fs.constants;
-    const withFile = (work: (descriptor: number) => void): void => {
-      const descriptor = fs.openSync(this.path, O_WRONLY | O_APPEND | O_NOFOLLOW);
-      try {
-        work(descriptor);
-      } finally {
-        fs.closeSync(descriptor);
-      }
-    };
-    return succeeds(() =>
-      withFile((descriptor) => {
-        const { size } = fs.fstatSync(descriptor);
-        rollback?.onFailure(() => withFile((reopened) => fs.ftruncateSync(reopened, size)));
-        fs.writeFileSync(descriptor, line);
-        fs.fsyncSync(descriptor);
-      }),
-    );
+  /**
+   * Saves a change of `reload` alone, which happens twice for each changed value. The outgoing file becomes the spare, so the
+   * next such change is a rename. Without hard links, each change writes the record.
+   */
+  private swap(rollback?: Rollback): void {
+    const { path, spare } = this;
+    const [incoming, outgoing] = [this.sparePath(this.reload), this.sparePath(!this.reload)];
+    removeTemporary(outgoing);
+    removeAtExit(outgoing);
+    const isKept = succeeds(() => fs.linkSync(path, outgoing));
+    this.spare = isKept ? signatureOf(outgoing) : null;
+    if (!isKept || spare !== signatureOf(incoming) || !succeeds(() => fs.renameSync(incoming, path)))
+      return this.replace(rollback);
+    rollback?.onFailure(() => fs.renameSync(outgoing, path));
+    wrapWriteErrors(path, () => syncUserDirectory(dirname(path)));
+    this.saved = { signature: signatureOf(path), isLarge: true };
+  }
+
+  /** After a kill, the next run of any release removes this file with the other temporary files. */
+  private sparePath(reload: boolean): string {
+    return join(dirname(this.path), `${this.temporaryPrefix}.${reload ? "due" : "done"}${temporarySuffix}`);
   }
 
   private replace(rollback?: Rollback): void {
@@ -116,17 +121,16 @@ export class FileRecord {
     const { lineage, aliases } = this.origin;
     const origin = files.size > 0 && lineage !== null && { lineage, ...(aliases.length > 0 && { aliases }) };
     const content = jsonLine({ version: 1, reload, files: [...files], ...origin });
-    this.saved = null;
     if (!reload && files.size === 0) wrapWriteErrors(path, () => fs.rmSync(path, { force: true }));
     else if (orNull(() => fs.readFileSync(path, "utf8")) !== content)
       replaceFiles([{ path, content, owner: ownerForFilesIn(dirname(path)), temporaryPrefix }], rollback);
-    this.saved = { signature: this.signature(), roomBytes: content.length < amendedBytesMin ? 0 : content.length };
+    this.saved = { signature: signatureOf(path), isLarge: content.length >= sparedBytesMin };
   }
+}
 
-  private signature(): string {
-    const status = orNull(() => fs.lstatSync(this.path));
-    return status === null ? "missing" : `${status.ino} ${status.size} ${status.mtimeMs}`;
-  }
+function signatureOf(path: string): string {
+  const status = orNull(() => fs.lstatSync(path));
+  return status === null ? "missing" : `${status.ino} ${status.size} ${status.mtimeMs}`;
 }
 
 function textsOf(list: unknown): readonly string[] {

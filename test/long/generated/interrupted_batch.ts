@@ -35,12 +35,16 @@ const faults: Record<string, (operation: Operation) => boolean> = {
   "an error that cannot be undone": ({ paths }) => paths.some(isVisible),
 };
 
-/** Long names make the record so large that it is amended, not replaced. */
+/** Long names make the record so large that it keeps a spare. */
 const ballast = Object.fromEntries(Array.from({ length: 17 }, (_, at) => [String(at).padEnd(250, "x"), "1"]));
 const [replaced, replacing] = batches["replaces, adds and removes files"];
 batches["changes a few of many files"] = [
   { ...ballast, ...replaced, e: null, "e/gone": "1" },
   { ...ballast, ...replacing, f: null, "f/new": "2" },
+];
+batches["changes one value among many files"] = [
+  { ...ballast, a: "1" },
+  { ...ballast, a: "2" },
 ];
 
 for (const [subject, [before, after]] of Object.entries(batches)) {
@@ -83,9 +87,6 @@ for (const [subject, [before, after]] of Object.entries(batches)) {
       const [path, target] = paths;
       if (call === "fsyncSync") for (const unsynced of [contents, removals, records]) unsynced.delete(path);
       if (call === "writeFileSync") contents.add(path);
-      if (call === "writeFileSync" && isRecord(path)) records.add(path);
-      if (call === "writeFileSync" && isRecord(path) && removals.size > 0)
-        problems.push("an amendment comes too early");
       if (call !== "renameSync" && call !== "rmdirSync") return;
       if (contents.has(path)) problems.push(`${target} may be empty`);
       if (paths.some(isVisible) && records.size > 0) problems.push(`${paths} may change without a record`);
