@@ -6,6 +6,11 @@
  */
 export const pageKeysMax = 4000;
 
+/** The limit of the next page, if `wanted` more items are wanted, or all for null. */
+export function pageLimit(wanted: number | null, max = pageKeysMax): number {
+  return Math.min(wanted ?? Infinity, max);
+}
+
 /** `Cursor` is where a page starts: a key, or a revision. */
 export interface PageRequest<Cursor> {
   readonly start: Cursor;

@@ -17,7 +17,7 @@ import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyHistory } from "../../../src/client/http/kv_requests.ts";
 import { type Hint, proa, ProaError } from "../../../src/lib/errors.ts";
 import { momentText } from "../../../src/lib/moment.ts";
-import { joinPages, pageKeysMax, pagesOf } from "../../../src/lib/pages.ts";
+import { joinPages, pageLimit, pagesOf } from "../../../src/lib/pages.ts";
 import { messageText } from "./writers.ts";
 
 type Version = Json<"history">["versions"][number];
@@ -67,7 +67,7 @@ async function printVersions(
   context: Context,
 ): Promise<void> {
   const pages = pagesOf({ start: filters.below, limit: request.limit }, async (wanted) => {
-    const limit = Math.min(wanted.limit ?? Infinity, pageKeysMax);
+    const limit = pageLimit(wanted.limit);
     const page = await keyHistory(clientOf(context), { ...filters, key, below: wanted.start, limit });
     // Later pages hold only older versions, so the result is that of the first page's revision.
     return { ...page, revision: wanted.revision ?? page.revision, items: page.versions, next: page.below ?? null };

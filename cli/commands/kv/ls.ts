@@ -14,7 +14,7 @@ import { chosenRevision } from "./revision_at.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
-import { pageKeysMax, pagesOf } from "../../../src/lib/pages.ts";
+import { pageLimit, pagesOf } from "../../../src/lib/pages.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
 import { parseSearch } from "../../input/key_encoding.ts";
 import { optionWords, quoteAlways } from "../../../src/lib/shell_quote.ts";
@@ -192,7 +192,7 @@ function collapseDirectories(
 export function pages(listing: Listing, context: Context): AsyncGenerator<ListPage> {
   const { range, consistency, keysOnly, search, levels } = listing;
   return pagesOf({ start: range.start, limit: listing.limit, revision: listing.rev }, async (wanted) => {
-    const limit = Math.min(wanted.limit ?? Infinity, levels === undefined ? pageKeysMax : levelPageKeys);
+    const limit = pageLimit(wanted.limit, levels && levelPageKeys);
     const query = { ...range, start: wanted.start, consistency, limit, search, keys_only: keysOnly || null };
     const json = await listKeys(clientOf(context), { ...query, revision: wanted.revision });
     const page = { revision: json.revision, items: json.kvs, next: nextKeyOf(json) };

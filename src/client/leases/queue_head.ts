@@ -1,6 +1,6 @@
 /** Reads the oldest entries of a queue, in a time that does not depend on its length. */
 import { ProaError } from "../../lib/errors.ts";
-import { pageKeysMax } from "../../lib/pages.ts";
+import { pageLimit } from "../../lib/pages.ts";
 import { type CreatedResponse, readCreatedResponse, writeCreatedQuery } from "../../wire/mod.ts";
 import { checkedRevision } from "../arguments.ts";
 import type { OperationRunner, ReadOptions } from "../calls.ts";
@@ -84,7 +84,7 @@ export async function readQueue(
   options: HeadOptions & { readonly keysOnly?: boolean },
   countMax?: number,
 ): Promise<{ readonly queue: readonly KeyValue[]; readonly revision: number }> {
-  const limit = Math.min(countMax ?? Infinity, pageKeysMax);
+  const limit = pageLimit(countMax ?? null);
   const { items, next, revision } = await client.range({ prefix }, { ...options, limit });
   if (next === null || items.length === countMax) return { queue: items, revision };
   const queue: KeyValue[] = [];
