@@ -51,6 +51,29 @@ export async function* pagesOf<Cursor, P extends Page<Cursor>>(
   }
 }
 
+/**
+ * Holds back the pages that {@link pageKeysMax} has ended, until they reach `bytesMax`. A slow consumer then delays no request
+ * within that size, so a compaction cannot pass the revision of the listing while the consumer waits.
+ */
+export async function* readAhead<P extends Page<unknown>>(
+  pages: AsyncIterable<P>,
+  bytesMax: number,
+  bytesOf: (item: P["items"][number]) => number,
+): AsyncGenerator<P, void, void> {
+  const held: P[] = [];
+  let bytes = 0;
+  for await (const page of pages) {
+    held.push(page);
+    if (page.items.length === pageKeysMax) {
+      for (const item of page.items) bytes += bytesOf(item);
+      if (bytes < bytesMax) continue;
+    }
+    yield* held.splice(0);
+    bytes = 0;
+  }
+  yield* held;
+}
+
 /** The last page of {@link pagesOf}, with the items of all pages. */
 export async function joinPages<P extends Page<unknown>>(pages: AsyncIterable<P>): Promise<P> {
   const items: unknown[] = [];

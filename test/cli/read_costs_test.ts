@@ -76,6 +76,19 @@ test.each([
   }),
 );
 
+test("ls prints all keys if a compaction passes its revision while the reader of its output waits", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    // One page of these keys overfills a pipe.
+    await putMany(client, 8100, (at) => `app/${at}`.padEnd(100, "x"));
+    const reader = 'read -r first; "$@" kv put a 1 -q; "$@" kv put a 2 -q; "$@" cluster compact --yes >&2; wc -l';
+    const script = `"$@" kv ls app/ | { ${reader}; }`;
+    const { stdout, stderr } = await run("sh", ["-c", script, "sh", ...proaCommand], {
+      env: { PROA_ENDPOINTS: endpoint },
+    });
+    expect(Number(stdout), stderr).toBe(8099);
+    await expect(client.get("app/0", { revision: 2 })).rejects.toMatchObject({ code: "COMPACTED" });
+  }));
+
 test("the history of a key is read in pages with a limit", () =>
   withNode(async (client, measure) => {
     await Promise.all(Array.from({ length: 4100 }, () => client.put("key", "v")));

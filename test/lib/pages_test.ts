@@ -1,6 +1,6 @@
 /** The paging loop: where it stops, and what it asks for. */
 import { expect, test } from "bun:test";
-import { joinPages, type PageRequest, pagesOf } from "../../src/lib/pages.ts";
+import { joinPages, pageKeysMax, type PageRequest, pagesOf, readAhead } from "../../src/lib/pages.ts";
 
 /** Lists the numbers 0 to 4, two at a time. Each page reports a newer revision. */
 async function listed(listing: { readonly limit?: number; readonly revision?: number }) {
@@ -24,4 +24,14 @@ test("a limit counts across pages, and the last page says where to continue", as
   const { items, next, requests } = await listed({ limit: 3 });
   expect([items, next]).toEqual([[0, 1, 2], 3]);
   expect(requests.map(({ limit }) => limit)).toEqual([3, 1]);
+});
+
+test("reading ahead stops at its size, and at a page that is not full", async () => {
+  const sizes = [pageKeysMax, pageKeysMax, pageKeysMax, pageKeysMax, 1, pageKeysMax];
+  let requests = 0;
+  const pages = pagesOf({ start: 0 }, ({ start }) =>
+    Promise.resolve({ items: Array.from({ length: sizes[start] }), next: ++requests < sizes.length ? requests : null }),
+  );
+  const ahead = readAhead(pages, 3 * pageKeysMax, () => 1);
+  expect(await Array.fromAsync(ahead, () => requests)).toEqual([3, 3, 3, 5, 5, 6]);
 });

@@ -14,8 +14,8 @@ import { chosenRevision } from "./revision_at.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
-import { pageLimit, pagesOf } from "../../../src/lib/pages.ts";
-import type { KeyRange } from "../../../src/wire/mod.ts";
+import { pageLimit, pagesOf, readAhead } from "../../../src/lib/pages.ts";
+import { type KeyRange, rangeItemBytes, rangeResponseBytesMax } from "../../../src/wire/mod.ts";
 import { parseSearch } from "../../input/key_encoding.ts";
 import { optionWords, quoteAlways } from "../../../src/lib/shell_quote.ts";
 
@@ -188,16 +188,31 @@ function collapseDirectories(
   return { ...page, items, next: next === null || (end !== null && Buffer.compare(next, end) >= 0) ? null : next };
 }
 
-/** Reads pages until the range or the limit is exhausted, all at the revision of the first page. */
+/**
+ * Reads pages until the range or the limit is exhausted, all at the revision of the first page. A listing that would fit one
+ * response is read completely before its first page is yielded.
+ */
 export function pages(listing: Listing, context: Context): AsyncGenerator<ListPage> {
   const { range, consistency, keysOnly, search, levels } = listing;
-  return pagesOf({ start: range.start, limit: listing.limit, revision: listing.rev }, async (wanted) => {
+  const all = pagesOf({ start: range.start, limit: listing.limit, revision: listing.rev }, async (wanted) => {
     const limit = pageLimit(wanted.limit, levels && levelPageKeys);
     const query = { ...range, start: wanted.start, consistency, limit, search, keys_only: keysOnly || null };
     const json = await listKeys(clientOf(context), { ...query, revision: wanted.revision });
     const page = { revision: json.revision, items: json.kvs, next: nextKeyOf(json) };
     return levels === undefined ? page : collapseDirectories(page, levels, range.end);
   });
+  return readAhead(all, rangeResponseBytesMax, (kv) =>
+    rangeItemBytes({
+      keyLength: bytesAtLeast(kv["key"], kv["key_b64"]),
+      valueLength: bytesAtLeast(kv["value"], kv["value_b64"]),
+    }),
+  );
+}
+
+/** A lower bound for the size of a field, which avoids decoding it. */
+function bytesAtLeast(text: unknown, base64: unknown): number {
+  if (typeof text === "string") return text.length;
+  return typeof base64 === "string" ? base64.length * 0.75 - 2 : 0;
 }
 
 function listLine(kv: Readonly<Record<string, unknown>>, withValue: boolean): string {
