@@ -3,7 +3,7 @@
  * every change that has happened before the call, and it says when changes were lost.
  */
 import type * as Ffi from "bun:ffi";
-import { closeSync, readSync, statfsSync } from "node:fs";
+import { closeSync, readFileSync, readSync, statfsSync } from "node:fs";
 import process from "node:process";
 import { orNull } from "../lib/system_errors.ts";
 import { libraryName } from "./unix_datagram.ts";
@@ -18,6 +18,10 @@ interface Inotify {
 const openFlags = 0x800 | 0x80000;
 /** IN_MODIFY, IN_ATTRIB, IN_CLOSE_WRITE, IN_MOVED_FROM, IN_MOVED_TO, IN_CREATE and IN_DELETE, with IN_ONLYDIR. */
 const eventMask = 0x3ce | 0x1000000;
+/** IN_MODIFY, IN_ATTRIB and IN_CLOSE_WRITE, with IN_DONT_FOLLOW. */
+const fileEventMask = 0xe | 0x2000000;
+/** All programs of a user share one limit of watches. */
+const watchesShareMax = 1 / 4;
 const overflowBit = 0x4000;
 /** An event has a watch, a mask, a cookie and the length of the name that follows. */
 const eventHeadBytes = 16;
@@ -27,11 +31,13 @@ const localFileSystems = new Set([0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x
 
 let library: Inotify | null | undefined;
 
-/** Misses a write through a memory mapping until the file is closed, and through a hard link in another directory. */
+/** Misses a write through a memory mapping until the file is closed. */
 export class DirectoryChanges {
   private readonly labels = new Map<number, string>();
   private readonly watches = new Map<string, number>();
   private readonly buffer = Buffer.alloc(readBytes);
+  private readonly watchesMax =
+    Number(orNull(() => readFileSync("/proc/sys/fs/inotify/max_user_watches", "utf8")) ?? 8192) * watchesShareMax;
 
   private constructor(
     private readonly inotify: Inotify,
@@ -48,11 +54,18 @@ export class DirectoryChanges {
   /** Reports the entries of the directory `path` with `label` before their names. False if that is not possible. */
   add(label: string, path: string): boolean {
     if (!localFileSystems.has(orNull(() => statfsSync(path).type >>> 0) ?? 0)) return false;
-    const watch = this.watchOf(path);
-    if (watch < 0 || this.labels.has(watch)) return false;
-    this.labels.set(watch, label);
-    this.watches.set(label, watch);
-    return true;
+    return this.register(label, this.watchOf(path));
+  }
+
+  /**
+   * Reports the file that is now at `path` as `label`. Its directory reports no write through a hard link in another
+   * directory. False if that is not possible.
+   */
+  addFile(label: string, path: string): boolean {
+    const watch = this.watchOf(path, fileEventMask);
+    if (watch === this.watches.get(label)) return true;
+    this.delete(label);
+    return this.watches.size < this.watchesMax && this.register(label, watch);
   }
 
   /** Whether `path` still leads to the directory that was added as `label`. */
@@ -90,9 +103,16 @@ export class DirectoryChanges {
     closeSync(this.descriptor);
   }
 
-  /** Linux returns the same number for the same directory. */
-  private watchOf(path: string): number {
-    return this.inotify.inotify_add_watch(this.descriptor, Buffer.from(`${path}\0`), eventMask);
+  private register(label: string, watch: number): boolean {
+    if (watch < 0 || this.labels.has(watch)) return false;
+    this.labels.set(watch, label);
+    this.watches.set(label, watch);
+    return true;
+  }
+
+  /** Linux returns the same number for the same directory or file. */
+  private watchOf(path: string, mask = eventMask): number {
+    return this.inotify.inotify_add_watch(this.descriptor, Buffer.from(`${path}\0`), mask);
   }
 }
 

@@ -145,6 +145,21 @@ test("a batch undoes an edit in a directory that was replaced by its copy, and o
     }
   }));
 
+test("the next batch undoes an edit through a new hard link, also to a file that an earlier batch has replaced", () =>
+  inTempDirectory(async (directory) => {
+    const [file, link] = ["out/a", "link"].map((name) => join(directory, name));
+    const watch = watchOf(join(directory, "out"), true);
+    watch.update([itemOf("a", "0")], "lineage");
+    for (const value of ["1", "2"]) {
+      const items = [itemOf("a", value)];
+      watch.update(items, "lineage");
+      fs.linkSync(file, link);
+      fs.writeFileSync(link, "x");
+      fs.rmSync(link);
+      expect([watch.update(items, "lineage").written, fs.readFileSync(file, "utf8")]).toEqual([1, value]);
+    }
+  }));
+
 test("a large record stays one JSON value with the pending reload, and a hard link to it never changes", () =>
   inTempDirectory(async (directory) => {
     const [root, record] = [join(directory, "out"), join(directory, "out", recordName)];

@@ -23,8 +23,6 @@ export class WrittenLayout {
   private readonly contested: ReadonlySet<string>;
   private readonly blocked: Plan["blocked"];
   private readonly skipped: Plan["skipped"];
-  /** The files with a hard link, through which they can change without a report. */
-  private readonly linked = new Set<string>();
   /** Null if the system reports no changes. Each batch then examines every file. */
   private changes = DirectoryChanges.open();
   private isEdited = false;
@@ -82,7 +80,7 @@ export class WrittenLayout {
   /** Examines the files that may have changed, and notes their access. */
   findEdits(): void {
     const reported = this.changes?.take() ?? null;
-    this.examine(reported === null ? this.allNames() : ["", ...reported, ...this.linked]);
+    this.examine(reported === null ? this.allNames() : ["", ...reported]);
   }
 
   close(): void {
@@ -108,11 +106,12 @@ export class WrittenLayout {
     const item = this.files.get(name);
     if (item === undefined && name !== "" && !this.directories.has(name)) return !this.isTaken(name);
     const path = pathOf(this.directory.root, name);
+    // The watch comes first, so that no edit falls between the look and the watch.
+    if (item !== undefined && this.changes?.addFile(name, path) === false) this.close();
     const status = orNull(() => (name === "" ? fs.statSync(path) : fs.lstatSync(path)));
     if (status === null || !(item === undefined ? status.isDirectory() : status.isFile())) return false;
     this.known.note(path, status);
     if (item === undefined) return this.changes?.isCurrent(name, path) ?? true;
-    if (status.nlink > 1) this.linked.add(name);
     return this.known.holds(path, item, status);
   }
 
@@ -140,7 +139,6 @@ export class WrittenLayout {
   /** Returns `name`, and the directories that it leaves without a file. */
   private delete(name: string): readonly string[] {
     this.files.delete(name);
-    this.linked.delete(name);
     const parts = [name, ...parentsOf(name).filter((parent) => addTo(this.directories, parent, -1) === 0)];
     for (const part of parts) addTo(this.folds, foldOf(part), -1);
     return parts;
