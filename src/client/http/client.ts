@@ -136,6 +136,10 @@ export class HttpClient {
     return this.options.clusters;
   }
 
+  get sharesConnections(): boolean {
+    return this.options.sharesConnections === true;
+  }
+
   /** The successful response to a request that changes nothing. Throws the server's error, or exit 3 at the deadline. */
   read(request: ClientRequest): Promise<HttpResponse> {
     return this.send(request, "read");

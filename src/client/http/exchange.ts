@@ -26,8 +26,8 @@ export interface HttpRequest {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array<ArrayBuffer> | string;
-  /** Marks a read that more of its kind may follow. */
-  readonly isPage?: boolean;
+  /** Lets a GET share a connection, which stays open briefly after the last such request. */
+  readonly mayShare?: boolean;
   /**
    * Streams the body of a successful response, which is then neither buffered nor subject to the timeout. Rejecting
    * with a `ProaError` ends the exchange.
@@ -67,8 +67,6 @@ export interface Sender {
   /** Hears if the context of the connection is outdated. */
   readonly keeper?: AnnouncementListener | undefined;
   readonly platform?: Platform;
-  /** Whether pages share a connection, which stays open briefly after the last one. */
-  readonly sharesConnections?: boolean;
   /** Ends the exchange as a timeout does. */
   readonly closing?: AbortSignal;
 }
@@ -104,7 +102,7 @@ export async function exchange(
       headers: { ...authorizationHeaders(authorization), ...announcementHeaders(keeper), ...request.headers },
       ...(request.body === undefined ? {} : { body: request.body }),
       signal: controller.signal,
-      mayShare: request.isPage === true && sender.sharesConnections === true,
+      mayShare: request.mayShare === true,
     });
     cancelHeadersTimer();
     const unverified = await checkCluster(target, { request, headers: response.headers }, limits, sender);

@@ -28,7 +28,7 @@ export async function callKeyRoute<R extends KeyRoute>(
   const { requestId: id } = input;
   const request = { ...requestOf<R>(route, input), operationName };
   const response = await (request.method === "GET"
-    ? client.read({ ...request, isPage: true })
+    ? client.read({ ...request, mayShare: client.sharesConnections })
     : client.write({ ...request, ...(id !== null && { once: { id } }) }));
   const body = jsonBody(response);
   if (typeof body["revision"] !== "number") throw malformedResponse(response, "revision");
