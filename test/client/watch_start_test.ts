@@ -127,6 +127,15 @@ test("the first state of a mirror, a view and an observer includes all writes be
     expect((await leaders.next()).value?.value).toBe("v");
   }));
 
+test("a mirror keeps the order of existing keys, and adds created keys last", () =>
+  inVirtualTime(async ({ client }) => {
+    for (const key of ["b", "c", "d"]) await client.put(key, "1");
+    const states = client.mirror({ start: "a" });
+    await states.next();
+    await client.txn({ then: ["a", "b"].map((put) => ({ put, value: "2" })) });
+    expect((await states.next()).value?.items.map(({ keyText }) => keyText)).toEqual(["b", "c", "d", "a"]);
+  }));
+
 test("writes between watches keep their order", () =>
   inVirtualTime(async (scene) => {
     const { client } = scene;

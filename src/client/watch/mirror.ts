@@ -11,7 +11,10 @@ import { mark } from "../../lib/simulation.ts";
 import type { CallOptions, WatchSelection } from "../calls.ts";
 import type { ClientClock } from "../rpc/router.ts";
 
-/** All selected keys at one revision, in no particular order. An unchanged key keeps its object from state to state. */
+/**
+ * All selected keys at one revision, unsorted. From state to state, an unchanged key keeps its object, existing keys keep
+ * their order, and created keys come last. A reload after a compaction or a restore renews the objects and the order.
+ */
 export interface MirroredState {
   /** The revision of this state. */
   readonly revision: number;
