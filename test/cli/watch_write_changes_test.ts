@@ -79,18 +79,22 @@ test.skipIf(noStrace !== null)(`a put, a new key and a delete touch only their o
 
 const noSharedSync = noStrace ?? (sharesSyncs() ? null : "syncfs is not used on this file system");
 
-test.skipIf(noSharedSync !== null)(`many files share one sync, before any gets its name${leftOut(noSharedSync)}`, () =>
+test.skipIf(noSharedSync !== null).each([
+  ["2,048 files share one sync", 2048, true],
+  ["260 files are synced one by one", 260, false],
+])(`%s, before any gets its name${leftOut(noSharedSync)}`, (_, length, isShared) =>
   withSingleNode(({ client, endpoint }) =>
     inTempDirectory(async (cwd) => {
-      const then = Array.from({ length: 300 }, (_, at) => ({ put: `app/key${at}`, value: "content" }));
+      const then = Array.from({ length }, (_, at) => ({ put: `app/key${at}`, value: "content" }));
       await client.txn({ then }, { large: true });
       const watch = "kv watch --prefix app/ --write out --count 1".split(" ");
       const strace = ["-o", "trace", "-e", "trace=fsync,syncfs,write,/^rename"];
       await run("strace", [...strace, ...proaCommand, ...watch], { cwd, env: { PROA_ENDPOINTS: endpoint } });
       const steps = fs.readFileSync(join(cwd, "trace"), "utf8").match(/^fsync|^syncfs|"content"|"out\/key/gm);
       const [writes, renames] = ['"content"', '"out/key'].map((step) => then.map(() => step));
+      const synced = isShared ? [...writes, "syncfs"] : writes.flatMap((write) => [write, "fsync"]);
       // The record and its directory come first.
-      expect(steps).toEqual(["fsync", "fsync", ...writes, "syncfs", ...renames, "fsync"]);
+      expect(steps).toEqual(["fsync", "fsync", ...synced, ...renames, "fsync"]);
     }),
   ),
 );
