@@ -99,7 +99,7 @@ export const followerCommitMutants: readonly Mutant[] = [
       find: "this.byIndex.get(index)?.term === term",
       replace: "this.byIndex.has(index)",
     }),
-    scenario: { file: "test/driver/forwarded_writes_test.ts", title: "no results of another leader" },
+    scenario: { file: "test/store/groups/forwarded_writes_test.ts", title: "no results of another leader" },
   },
   wholeBug("the first result of the entry", { file: forwarded, find: "writer.u32(first);", replace: "writer.u32(0);" }),
   wholeBug("a write under an outdated policy is acknowledged", {
