@@ -11,6 +11,8 @@ export interface CachedOrder {
   readonly name: string;
   /** The number of keys. */
   readonly size: number;
+  /** The revision whose keys the order is still collecting; null once it has them all. */
+  readonly unfinishedRevision: number | null;
   /** The store must forget the order. */
   onDropped(): void;
 }

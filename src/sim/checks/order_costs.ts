@@ -18,7 +18,7 @@ export function checkOrderMemory(cache: OrderCache): void {
 
 /**
  * Runs `read`. A single query by creation at the current revision must end with its slice. Other revisions also pay for
- * the versions that they skip, which no slice divides.
+ * the versions that they skip, which no slice divides. So does an order that was begun at an earlier revision.
  */
 export function checkingSlice<Result>(
   {
@@ -26,7 +26,7 @@ export function checkingSlice<Result>(
     queries,
     responses,
   }: { readonly store: Store; readonly queries: Uint8Array; readonly responses: ByteWriter },
-  { budget }: ReadOptions,
+  { budget, orders }: ReadOptions,
   read: () => Result,
 ): Result {
   if (budget === undefined || store.isApplying || !isCurrentQueueQuery(queries)) return read();
@@ -34,9 +34,11 @@ export function checkingSlice<Result>(
   store.read(settingsQuery, new ByteWriter(), { clock: null, responsesBytesMax: Infinity });
   const { total, stepLimit } = budget;
   const { length } = responses;
+  const begunAt = Array.from(orders?.orders ?? [], (order) => order.unfinishedRevision ?? store.revision);
+  const skippedMax = store.revision - Math.min(store.revision, ...begunAt);
   const result = read();
   const cost = budget.total - total;
-  const costMax = stepLimit + 1 + Math.ceil((responses.length - length) / 64);
+  const costMax = stepLimit + 1 + skippedMax + Math.ceil((responses.length - length) / 64);
   const isMeasured = result === "answered" || result === "unfinished"; // otherwise the size of the response is unknown
   check(!isMeasured || cost <= costMax, "I18", () => `a query by creation costs ${cost} in a slice of ${stepLimit}`);
   return result;
