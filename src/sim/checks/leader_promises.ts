@@ -9,15 +9,20 @@ export class LeaderPromises {
   /** What any node knew to be committed when a request for a read index was first sent. */
   private readonly requested = new Map<string, Index>();
 
-  /** `commitIndex` is the highest of any node. Rule R10: a read index covers every commit before its request. */
-  onSend(message: Message, commitIndex: Index): void {
+  /**
+   * Rule R10: a read index covers every commit before its request. `commits` are the highest of any node, and that of the
+   * sender. A follower's state has its own commits before any client sees them, unless it may have forgotten them.
+   */
+  onSend(message: Message, commits: { readonly highest: Index; readonly own: Index }): void {
     const { from, to, term } = message;
     if (message.kind === "LeaderStored") {
       const name = `${to} ${message.boot} ${term}`;
       this.announced.set(name, Math.max(message.index, this.announced.get(name) ?? 0));
     }
-    if (message.kind === "ReadIndex")
-      this.requested.getOrInsert(`${from} ${message.boot} ${message.request}`, commitIndex);
+    if (message.kind === "ReadIndex") {
+      const isAhead = commits.own === commits.highest && message.forFloor !== true;
+      this.requested.getOrInsert(`${from} ${message.boot} ${message.request}`, isAhead ? 0 : commits.highest);
+    }
     if (message.kind !== "ReadIndexResponse" || message.lease) return;
     if (message.isPending === true) mark("read: index is announced but not committed");
     const needed = this.requested.get(`${to} ${message.boot} ${message.request}`) ?? 0;

@@ -283,7 +283,7 @@ export class Safety {
         () => `n${message.from} sent ${message.kind} in term ${message.term} before ${what} was durable`,
       );
     };
-    this.promises.onSend(message, this.commitIndex);
+    this.promises.onSend(message, { highest: this.commitIndex, own: commitIndex });
     switch (message.kind) {
       case "LeaderStored":
         checkDurable(term > message.term || this.holds(durable, message.term, message.index), `${message.index}`);
