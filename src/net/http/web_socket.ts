@@ -18,6 +18,7 @@ import type {
   WebSocketHandler,
   WebSocketReceiver,
 } from "./types.ts";
+import { unmask } from "./unmask.ts";
 import { smallUploadBytesMax, Upload } from "./upload.ts";
 import { costOf } from "../../lib/memory/mod.ts";
 import { resetOutput } from "./output_buffers.ts";
@@ -377,13 +378,4 @@ function writeFrameHeader(writer: ByteWriter, opcode: number, length: number, ha
     writer.u32(Math.floor(length / 2 ** 32));
     writer.u32(length >>> 0);
   }
-}
-
-/** Unmasks in place, four bytes at a time. */
-function unmask(bytes: Uint8Array, mask: number): void {
-  const { length } = bytes;
-  const view = new DataView(bytes.buffer, bytes.byteOffset, length);
-  let at = 0;
-  for (; at + 4 <= length; at += 4) view.setInt32(at, view.getInt32(at, true) ^ mask, true);
-  for (; at < length; at++) view.setUint8(at, view.getUint8(at) ^ (mask >> ((at & 3) * 8)));
 }
