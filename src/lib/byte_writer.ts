@@ -65,8 +65,18 @@ export class ByteWriter {
   u53(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, "u53 out of range");
     const at = this.append(8);
-    setWord(this.buffer, at, (value / 0x1_0000_0000) | 0);
-    setWord(this.buffer, (at + 4) | 0, value | 0);
+    const { buffer } = this;
+    const high = (value / 0x1_0000_0000) | 0;
+    const low = value | 0;
+    // Compiled code would not inline `setWord`, and the response to a get has five of these integers.
+    buffer[at] = high >> 24;
+    buffer[at + 1] = high >> 16;
+    buffer[at + 2] = high >> 8;
+    buffer[at + 3] = high;
+    buffer[at + 4] = low >> 24;
+    buffer[at + 5] = low >> 16;
+    buffer[at + 6] = low >> 8;
+    buffer[at + 7] = low;
   }
 
   bytes(value: Uint8Array): void {
@@ -208,9 +218,8 @@ export class ByteWriter {
   /** Makes `bytes` more part of the content, and returns their offset. It may replace the buffer. */
   private append(bytes: number): Int32 {
     const at = this.end;
-    const end = at + bytes;
-    if (end > this.buffer.length) this.grow(end);
-    this.end = end | 0;
+    if (bytes > ((this.buffer.length - at) | 0)) this.grow(at + bytes);
+    this.end = (at + (bytes | 0)) | 0;
     return at;
   }
 

@@ -5,7 +5,7 @@
  *     range   u8 flags, [u53 revision] u32 limit, u16 startLength, start, u16 endLength, end
  */
 import { assert } from "../lib/assert.ts";
-import { ByteReader } from "../lib/byte_reader.ts";
+import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import {
   type Codec,
@@ -346,9 +346,7 @@ export function validateQuery(query: Query, level = supportedLevel): ValidationF
  * a get. Throws {@link CorruptError}.
  */
 function queryEnd(queries: Uint8Array, start: number): number {
-  const high = (queries[start + 1] ?? 0) * 0x100_0000 + (queries[start + 2] ?? 0) * 0x1_0000;
-  const bodyLength = high + (queries[start + 3] ?? 0) * 0x100 + (queries[start + 4] ?? 0);
-  const end = start + queryHeaderBytes + bodyLength;
+  const end = start + queryHeaderBytes + u32At(queries, start + 1);
   if (end > queries.length) throw new CorruptError("truncated");
   return end;
 }
