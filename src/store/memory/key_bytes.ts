@@ -1,6 +1,7 @@
 /** Stores the bytes of many keys back to back in one buffer, each prefixed with its length. */
 
 import { assert } from "../../lib/assert.ts";
+import type { Int32 } from "../../lib/int32.ts";
 import { release } from "../../lib/release.ts";
 
 /** The size of the length prefix. */
@@ -81,8 +82,7 @@ export class KeyBytes {
   }
 
   lengthAt(offset: number): number {
-    const at = offset | 0;
-    return ((this.buffer[at] ?? 0) << 8) | (this.buffer[at + 1] ?? 0);
+    return lengthAt(this.buffer, offset | 0);
   }
 
   /** The offset of the first byte of the key at `offset`. */
@@ -99,7 +99,7 @@ export class KeyBytes {
   equalsAt(offset: number, key: Uint8Array, start: number, end: number): boolean {
     const { buffer } = this;
     const length = (end - start) | 0;
-    if (this.lengthAt(offset) !== length) return false;
+    if (lengthAt(buffer, offset | 0) !== length) return false;
     const first = (offset + lengthBytes) | 0;
     const other = start | 0;
     for (let at = 0; at < length; at++) if (buffer[first + at] !== key[other + at]) return false;
@@ -109,15 +109,18 @@ export class KeyBytes {
   /**
    * Compares the keys at two offsets. Neighbouring keys share long prefixes, which are skipped four bytes at a time.
    */
-  compare(first: number, second: number): number {
+  compare(firstOffset: number, secondOffset: number): number {
     const { buffer, view } = this;
-    const firstLength = view.getUint16(first);
-    const secondLength = view.getUint16(second);
-    const end = lengthBytes + Math.min(firstLength, secondLength);
+    const first = firstOffset | 0;
+    const second = secondOffset | 0;
+    const firstLength = lengthAt(buffer, first);
+    const secondLength = lengthAt(buffer, second);
+    const end = (lengthBytes + Math.min(firstLength, secondLength)) | 0;
     let at = lengthBytes;
-    while (at + 4 <= end && view.getInt32(first + at, true) === view.getInt32(second + at, true)) at += 4;
-    for (; at < end; at++) {
-      const difference = (buffer[first + at] ?? 0) - (buffer[second + at] ?? 0);
+    for (; at < end - 3; at = (at + 4) | 0)
+      if (view.getInt32((first + at) | 0, true) !== view.getInt32((second + at) | 0, true)) break;
+    for (; at < end; at = (at + 1) | 0) {
+      const difference = (buffer[(first + at) | 0] ?? 0) - (buffer[(second + at) | 0] ?? 0);
       if (difference !== 0) return difference;
     }
     return firstLength - secondLength;
@@ -133,4 +136,8 @@ export class KeyBytes {
     this.buffer = grown;
     this.view = new DataView(grown.buffer);
   }
+}
+
+function lengthAt(buffer: Uint8Array, offset: Int32): Int32 {
+  return ((buffer[offset] ?? 0) << 8) | (buffer[offset + 1] ?? 0);
 }

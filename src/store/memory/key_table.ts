@@ -80,7 +80,7 @@ export class KeyTable {
     for (let position = hash & mask; ; position = (position + 1) & mask) {
       const key = slots[(position << slotBits) + 1] ?? noKey;
       if (key === noKey) return noKey;
-      if (slots[position << slotBits] === hash && keys.equalsAt(this.wordOf(key, bytesAt), bytes, start, end))
+      if (slots[position << slotBits] === hash && keys.equalsAt(wordOf(this.info, key, bytesAt), bytes, start, end))
         return key;
     }
   }
@@ -89,8 +89,9 @@ export class KeyTable {
   findAll(bytes: Uint8Array, batch: KeyBatch): void {
     this.prefetch(bytes, batch);
     const { starts, ends, hashes, found, count } = batch;
+    const { info } = this;
     for (let i = 0; i < count; i++) {
-      found[i] = this.newest(this.findHashed(hashes[i] ?? 0, bytes, starts[i] ?? 0, ends[i] ?? 0));
+      found[i] = wordOf(info, this.findHashed(hashes[i] ?? 0, bytes, starts[i] ?? 0, ends[i] ?? 0), newestAt);
     }
   }
 
@@ -107,15 +108,16 @@ export class KeyTable {
     for (let i = 0; i < count; i++) seen[i] = info[((found[i] ?? noKey) << infoBits) + bytesAt] ?? 0;
     for (let i = 0; i < count; i++) {
       seen[i] = keys.lengthAt(seen[i] ?? 0);
-      found[i] = this.newest(found[i] ?? noKey);
+      found[i] = info[((found[i] ?? noKey) << infoBits) + newestAt] ?? noRow;
     }
   }
 
   private firstWithHash(hash: number): KeyNumber {
     const { slots, mask } = this;
-    let position = hash & mask;
-    while (slots[position << slotBits] !== hash && this.keyAt(position) !== noKey) position = (position + 1) & mask;
-    return this.keyAt(position);
+    for (let position = hash & mask; ; position = (position + 1) & mask) {
+      const key = slots[(position << slotBits) + 1] ?? noKey;
+      if (key === noKey || slots[position << slotBits] === hash) return key;
+    }
   }
 
   /** Prefetches what {@link newest} and {@link location} read. */
@@ -144,7 +146,7 @@ export class KeyTable {
     let position = hash & mask;
     for (let key = this.keyAt(position); key !== noKey; key = this.keyAt(position)) {
       const isSame =
-        slots[position << slotBits] === hash && keys.equalsAt(this.wordOf(key, bytesAt), bytes, 0, bytes.length);
+        slots[position << slotBits] === hash && keys.equalsAt(wordOf(this.info, key, bytesAt), bytes, 0, bytes.length);
       if (isSame) return key;
       position = (position + 1) & mask;
     }
@@ -163,7 +165,7 @@ export class KeyTable {
   delete(key: KeyNumber): void {
     assert(this.has(key), "deleted key does not exist");
     this.closeGap(this.slotOf(key));
-    this.keys.delete(this.wordOf(key, bytesAt));
+    this.keys.delete(wordOf(this.info, key, bytesAt));
     this.setWord(key, usedAt, 0);
     this.free.push(key);
     this.count--;
@@ -171,12 +173,12 @@ export class KeyTable {
   }
 
   has(key: KeyNumber): boolean {
-    return key > noKey && this.wordOf(key, usedAt) === 1;
+    return key > noKey && wordOf(this.info, key, usedAt) === 1;
   }
 
   /** The newest version of `key`; `noRow` for `noKey`. */
   newest(key: KeyNumber): Row {
-    return this.wordOf(key, newestAt);
+    return wordOf(this.info, key, newestAt);
   }
 
   setNewest(key: KeyNumber, row: Row): void {
@@ -185,16 +187,16 @@ export class KeyTable {
 
   /** The CRC-32 of the key's bytes, as a signed integer. */
   checksum(key: KeyNumber): number {
-    return this.wordOf(key, checksumAt);
+    return wordOf(this.info, key, checksumAt);
   }
 
   length(key: KeyNumber): number {
-    return this.keys.lengthAt(this.wordOf(key, bytesAt));
+    return this.keys.lengthAt(wordOf(this.info, key, bytesAt));
   }
 
   /** A view, valid until a key is added or removed. */
   bytes(key: KeyNumber): Uint8Array {
-    return this.keys.viewAt(this.wordOf(key, bytesAt));
+    return this.keys.viewAt(wordOf(this.info, key, bytesAt));
   }
 
   /** Sets the bounds that {@link compare} uses until the next call. Their bytes must not change meanwhile. */
@@ -206,8 +208,10 @@ export class KeyTable {
   /** Compares two keys or bounds in byte order: negative if `first` sorts first, 0 if they are equal. */
   compare(first: KeyNumber, second: KeyNumber): number {
     if (first === second) return 0;
-    if (this.has(first) && this.has(second))
-      return this.keys.compare(this.wordOf(first, bytesAt), this.wordOf(second, bytesAt));
+    const { info } = this;
+    // Calling `has` twice would slow down every insertion into the key order.
+    if (first > noKey && second > noKey && (wordOf(info, first, usedAt) & wordOf(info, second, usedAt)) === 1)
+      return this.keys.compare(wordOf(info, first, bytesAt), wordOf(info, second, bytesAt));
     this.locate(first, this.left);
     this.locate(second, this.right);
     return compareLocations(this.left, this.right);
@@ -227,7 +231,7 @@ export class KeyTable {
   private locate(key: KeyNumber, position: MutableKeyLocation): void {
     if (key > noKey) {
       const { keys } = this;
-      const at = this.wordOf(key, bytesAt);
+      const at = wordOf(this.info, key, bytesAt);
       position.bytes = keys.bytes;
       position.start = keys.startAt(at);
       position.end = position.start + keys.lengthAt(at);
@@ -305,13 +309,14 @@ export class KeyTable {
     this.keys = kept;
   }
 
-  private wordOf(key: KeyNumber, at: Int32): Int32 {
-    return (this.info[(key << infoBits) | at] ?? 0) | 0;
-  }
-
   private setWord(key: KeyNumber, at: Int32, value: number): void {
     this.info[(key << infoBits) | at] = value;
   }
+}
+
+/** Not a method, because compiled code checks the receiver at each call of a method. */
+function wordOf(info: Int32Array, key: KeyNumber, at: Int32): Int32 {
+  return (info[(key << infoBits) | at] ?? 0) | 0;
 }
 
 /** Seeded FNV-1a with a final mixing step, because the low bits select the slot. */
