@@ -25,7 +25,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/etcdserver/api/v3rpc/rpctypes"
@@ -53,7 +52,6 @@ var (
 	cpuAtStart float64
 	operations int64
 	latencies  []float64
-	calls      [][3]int64 // of timed-rate: the node, and the microseconds at which the put was due and ended
 	mutex      sync.Mutex
 	result     = map[string]float64{}
 )
@@ -87,23 +85,6 @@ var workloads = map[string]func(){
 		openLoop(number(0), func(i int, due time.Time) {
 			put(i, fmt.Sprint("/rate/", i%1000))
 			record(due)
-		})
-	},
-	"timed-rate": func() {
-		closeClients()
-		clients = nil
-		for _, endpoint := range endpoints {
-			clients = append(clients, greet(connect(endpoint)))
-		}
-		start()
-		openLoop(number(0), func(i int, due time.Time) {
-			put(i, fmt.Sprint("/rate/", i%1000))
-			record(due)
-			end := monotonicMicros()
-			call := [3]int64{int64(i % len(clients)), end - time.Since(due).Microseconds(), end}
-			mutex.Lock()
-			defer mutex.Unlock()
-			calls = append(calls, call)
 		})
 	},
 	"watched": func() {
@@ -260,11 +241,7 @@ func main() {
 			result["meanMs"] += latency / float64(len(latencies))
 		}
 	}
-	output := map[string]interface{}{"calls": calls}
-	for name, figure := range result {
-		output[name] = figure
-	}
-	check(json.NewEncoder(os.Stdout).Encode(output))
+	check(json.NewEncoder(os.Stdout).Encode(result))
 }
 
 func puts() {
@@ -489,13 +466,6 @@ func record(since time.Time) {
 	defer mutex.Unlock()
 	latencies = append(latencies, ms)
 	operations++
-}
-
-// monotonicMicros reads the clock that perf uses.
-func monotonicMicros() int64 {
-	var now syscall.Timespec
-	syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, clockMonotonic, uintptr(unsafe.Pointer(&now)), 0)
-	return now.Nano() / 1000
 }
 
 func cpuMicros() float64 {

@@ -29,10 +29,7 @@ import { grouped } from "../markdown.ts";
 export type Workload = readonly [name: string, ...numbers: number[]];
 
 /** The result of one run. A workload reports only the fields that apply to it. */
-export type Result = Partial<Record<keyof typeof units | "operations" | "leader", number>> & {
-  /** Of `timed-rate`: the node that received each put, and when the put was due and ended, in monotonic microseconds. */
-  readonly calls?: readonly (readonly [node: number, due: number, end: number])[] | null;
-};
+export type Result = Partial<Record<keyof typeof units | "operations" | "leader", number>>;
 
 export const units = {
   perSecond: "/s",
