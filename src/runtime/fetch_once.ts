@@ -51,7 +51,8 @@ export function fetchOnce(url: string, { tls = null, mayShare, ...request }: Sin
   if (!isShared) return fetch(target, { ...options, ...newConnectionOnBun });
   // The session holds the TLS options, so that a check of the host runs once for each connection.
   const { tls: secure, ...plain } = options as typeof options & { readonly tls?: object };
-  const create = () => new Bun.FetchSession({ ...(secure && { tls: secure }), keepAlive: { idleTimeout: idleSeconds } });
+  const create = () =>
+    new Bun.FetchSession({ ...(secure && { tls: secure }), keepAlive: { idleTimeout: idleSeconds } });
   return sessions.of(url, request.address, tls, create).fetch(target, { ...plain, protocol: "http1.1" });
 }
 
