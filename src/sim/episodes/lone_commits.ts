@@ -47,7 +47,7 @@ function readBesideLoneCommit(scene: Scene, { leader, first, second, client }: C
   cluster.runUntil(() => (leader.node?.announcedIndex(0) ?? 0) >= index, cluster.timeline.now + patienceMs);
   client.get(second);
   // The first read starts a round, and the second has its lease.
-  for (const _ of ["round", "lease"]) {
+  for (let count = 0; count < 2; count++) {
     const waiting = confirmedRounds(leader);
     client.get(leader, "lease");
     scene.until("the read is confirmed", () => confirmedRounds(leader) > waiting);
