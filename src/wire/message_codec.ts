@@ -266,9 +266,14 @@ function readHeartbeatResponse(envelope: Envelope, fields: FieldReader): Heartbe
   const message = { ...envelope, kind: "HeartbeatResponse", round, session, boot } as const;
   if (!fields.hasMore) return message;
   if (fields.flag()) return { ...message, quiescent: true };
+  return { ...message, ...readFollowerReport(fields) };
+}
+
+function readFollowerReport(fields: FieldReader): Pick<HeartbeatResponse, "needsRepair" | "countedIndex"> {
   const needsRepair = fields.flag();
-  if (!needsRepair && !fields.hasMore) throw new CorruptError("a flag that must be omitted when false");
-  return { ...message, ...(needsRepair && { needsRepair }), ...(fields.hasMore && { countedIndex: fields.integer() }) };
+  if (fields.hasMore) return { ...(needsRepair && { needsRepair }), countedIndex: fields.integer() };
+  if (!needsRepair) throw new CorruptError("a flag that must be omitted when false");
+  return { needsRepair };
 }
 
 /**
