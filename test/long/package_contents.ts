@@ -1,7 +1,7 @@
 /** What an installed npm package contains, and what a program that only connects loads of it. */
 import { expect } from "bun:test";
 import { build } from "esbuild";
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { globSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "../helpers/run.ts";
 import { root, sourceOfEntry } from "./project.ts";
@@ -97,8 +97,14 @@ export async function expectSelfContainedTypes({ project }: Installed): Promise<
     import type { Json } from ${source("types.ts")};
     type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
     type Different = { [Name in keyof Schemas]: Same<ApiJson<Name>, Json<Name>> extends true ? never : Name }[keyof Schemas];
-    export const none: Record<Different, true> = {};`,
+    export const none: Record<Different, true> = {};
+    declare global { namespace Bun { type int32 = number; } }`,
   );
+  // Only the sources may need that stand-in for Bun's types.
+  const shipped = join(project, "node_modules", "proa", "dist", "npm");
+  const declarations = globSync("**/*.d.ts", { cwd: shipped });
+  expect(declarations.length).toBeGreaterThan(0);
+  expect(declarations.filter((path) => readFileSync(join(shipped, path), "utf8").includes("Bun.int32"))).toEqual([]);
   const compiler = join(root, "node_modules", "@typescript", "native", "bin", "tsc");
   const flags = "--singleThreaded --strict --module nodenext --types node --noEmit --allowImportingTsExtensions".split(
     " ",
