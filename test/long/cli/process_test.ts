@@ -230,8 +230,8 @@ describe("kv", () => {
         const { status, stdout, stderr } = await run("kv ls");
         expect([status, stdout, stderr]).toEqual([0, "a\n\\xff\nb\n", ""]);
         expect(requests).toEqual([
-          "GET /v1/kv?start=&consistency=linearizable&keys_only=true",
-          "GET /v1/kv?start=%FF%00&consistency=linearizable&keys_only=true&revision=5", // as the first page saw it
+          "GET /v1/kv?start=&consistency=linearizable&limit=4000&keys_only=true",
+          "GET /v1/kv?start=%FF%00&consistency=linearizable&limit=4000&keys_only=true&revision=5", // as the first page saw it
         ]);
         expect((await run("kv ls --end z")).stdout).toBe(stdout);
         expect(requests.slice(2).map((request) => request.includes("&end=z&"))).toEqual([true, true]);
