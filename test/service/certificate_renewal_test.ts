@@ -465,3 +465,19 @@ test("below level 10, the records stay those of 0.7.0", () =>
     },
     { level: 9 },
   ));
+
+test("no client renews after the deadline of a rotation, although the old CA still waits for the members", () =>
+  withOwnCa(async ({ issue, rotate, renew, update }) => {
+    const [early, late] = [await issue(), await issue()];
+    await rotate({ overlap_ms: 5000 });
+    const successor = await renew(early);
+    expect(successor).not.toBeNull();
+
+    await rotate({ overlap_ms: 0 });
+    expect(await update(late, "web-2")).toMatchObject({ certificate: null, renew_in_ms: null });
+    expect(await renew(early)).toBeNull();
+    expect((await update(successor)).renew_in_ms).toBeGreaterThan(0);
+
+    await rotate({ overlap_ms: 5000 });
+    expect(await renew(late, "web-2")).not.toBeNull();
+  }));

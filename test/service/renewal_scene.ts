@@ -85,7 +85,7 @@ async function ownCaScene(scene: Scene) {
       ]);
       return pair;
     },
-    rotate: () => rotateCa(callOn(), { replace: cryptography.fingerprintOf(ca.cert) }),
+    rotate: (terms = {}) => rotateCa(callOn(), { replace: cryptography.fingerprintOf(ca.cert), ...terms }),
     endRotation() {
       const { cert, key } = requireAuthority(leader.node.records);
       const value = JSON.stringify({ cert, key, unknownTo: [], ended: [cryptography.keyIdOf(ca.cert)] });

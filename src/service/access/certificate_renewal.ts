@@ -7,7 +7,7 @@ import { isDrawnSerial } from "../../net/tls/serial_number.ts";
 import { featureLevels } from "../../wire/mod.ts";
 import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
-import { caRecord } from "../join/join_records.ts";
+import { caRecord, rotationIn } from "../join/join_records.ts";
 import { leftBy, withMachine } from "./certificate_machines.ts";
 import {
   isHostKey,
@@ -61,7 +61,7 @@ export function renewalStep(context: ServiceContext, request: RenewalRequest): R
   let next = withMachine(record, { name: machine, ca: signer, expiresAt }, { records, cas, now });
   // Only a restore makes a client know a later certificate than the record.
   if (expiresAt > (record.expiresAt ?? Infinity)) next = { ...next, expiresAt };
-  if (isRenewable(next) && dueAt(context, certificate, next) <= now) {
+  if (isRenewable(next) && (dueAt(context, certificate, next) ?? Infinity) <= now) {
     const { renewedAt = -Infinity, lifetimeMs } = next;
     const isRecent = renewedAt >= wholeSeconds(arrivedAt - lifetimeMs * sharedPart) && renewedAt < now + backdateMs / 2;
     if (!isRecent || next.ca !== newestCa) next = renewed(next, newestCa, now);
@@ -107,7 +107,10 @@ export function acceptedSigner(context: ServiceContext, certificate: ClientCerti
   return signerOf(context, certificate)?.keyId ?? null;
 }
 
-function dueAt(context: ServiceContext, certificate: ClientCertificate, record: RenewableCertificate): number {
-  if (signerOf(context, certificate) !== ownCasOf(context)[0]) return 0;
-  return Math.min(certificate.expiresAt, lastExpiryOf(record)) - record.lifetimeMs / 2;
+/** The old CA outlives its deadline until the members have adopted the new CA. No client may renew in that time. */
+function dueAt(context: ServiceContext, certificate: ClientCertificate, record: RenewableCertificate): number | null {
+  if (signerOf(context, certificate) === ownCasOf(context)[0])
+    return Math.min(certificate.expiresAt, lastExpiryOf(record)) - record.lifetimeMs / 2;
+  const deadline = rotationIn(context.node.records)?.endsAt ?? Infinity;
+  return context.platform.wallTime() < deadline ? 0 : null;
 }
