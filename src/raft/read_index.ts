@@ -26,7 +26,7 @@ export function read(
   state.busyAt = state.now;
   if (lease) leader.lease.onUsed(state.now);
   if (isConfirmed && committedInTerm(state)) {
-    // The sender's own state has whatever it has committed.
+    // The sender adds what it has committed itself.
     const index = readIndexOf(state, leader, (id) => reader.kind === "remote" && id === reader.from);
     respondToRead(state, leader, { reader, index, lease: false });
     return;
@@ -165,11 +165,13 @@ export function stepReadIndexResponse(state: RaftState, follower: Follower, mess
   // An entry of the leader's term proves that our log matches up to the index (rule L3). The leader's commit notification
   // may be lost, or wait behind a full window.
   if (!isPending && state.log.matches({ index, term })) commitUpTo(state, index);
+  // The leader leaves out the entries that we have committed by our own count (rule R10).
+  const readIndex = Math.max(index, state.countedIndex);
   for (const [request, { tokens, lease }] of follower.readsInFlight) {
     if (request > message.request) return;
     if (message.lease && !lease) continue; // these reads do not allow a lease
     follower.readsInFlight.delete(request);
-    for (const token of tokens) (isPending ? follower.readsPending : state.reads).push({ token, index });
+    for (const token of tokens) (isPending ? follower.readsPending : state.reads).push({ token, index: readIndex });
   }
 }
 

@@ -238,3 +238,13 @@ test("R10 a follower that has restarted cannot report what it had committed befo
   cluster.run(1000);
   expect(cluster.readIndex(1, token)).toBe(index);
 });
+
+test("R10 a read through a follower covers what that follower has committed, although the leader has not heard of it", () => {
+  const cluster = ledGroup({ voters: 2 });
+  const index = commitOnFollower(cluster);
+  cluster.take();
+  const token = cluster.read(2);
+  cluster.deliver({ kind: "ReadIndex" });
+  cluster.deliver({ kind: "ReadIndexResponse" });
+  expect([commits(cluster, [1]), cluster.readIndex(2, token)]).toEqual([[index - 1], index]);
+});
