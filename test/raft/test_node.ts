@@ -67,6 +67,7 @@ export class TestNode {
   private core: Raft | null = null;
   private before: StateSummary | null = null;
   private commitSeen: Index = 0;
+  private isCommitTraced = true;
   /** Whether carrying out the last output gave the core a new input. */
   private hasReported = false;
   private readonly random: Random;
@@ -100,6 +101,7 @@ export class TestNode {
     this.core = new Raft({ ...this.options.raft, directory }, restored, reader, this.random, now);
     this.before = summarizeState(this.core.view);
     this.commitSeen = restored.snapshot.index;
+    this.isCommitTraced = true;
     this.applied = [];
     this.turnOpen = false;
     if (restored.snapshot.index === 0) return;
@@ -219,11 +221,7 @@ export class TestNode {
     const { safety, observe } = this.options;
     if (softState !== null) observe({ kind: "role", id: this.id, softState });
     const { log } = raft.view;
-    if (log.commitIndex > this.commitSeen) {
-      safety.onCommit(raft.view, this.commitSeen, this.options.durableOf);
-      this.commitSeen = log.commitIndex;
-      observe({ kind: "commit", id: this.id, index: log.commitIndex });
-    }
+    this.traceCommit();
     if (persist !== null) {
       for (const entry of persist.entries) safety.onEntry(entry, log.termAt(entry.index - 1), raft.view);
       for (const index of this.corruptEntries) {
@@ -306,12 +304,19 @@ export class TestNode {
     checkState(view);
     if (this.before !== null) checkStep(this.before, view);
     this.before = summarizeState(view);
-    if (view.role.kind !== "leader") return;
-    this.options.safety.onLeader(view);
+    const isLeader = view.role.kind === "leader";
+    if (isLeader) this.options.safety.onLeader(view);
     if (view.log.commitIndex === this.commitSeen) return;
-    this.options.safety.onCommit(view, this.commitSeen, this.options.durableOf); // at the very moment (I7)
+    // At the very moment, because the disks and the term may change before the turn ends (I7, L2).
+    this.options.safety.onCommit(view, this.commitSeen, this.options.durableOf);
     this.commitSeen = view.log.commitIndex;
-    this.options.observe({ kind: "commit", id: this.id, index: this.commitSeen });
+    this.isCommitTraced = false;
+    if (isLeader) this.traceCommit();
+  }
+
+  private traceCommit(): void {
+    if (!this.isCommitTraced) this.options.observe({ kind: "commit", id: this.id, index: this.commitSeen });
+    this.isCommitTraced = true;
   }
 }
 
