@@ -73,12 +73,14 @@ export class IssuedKeys {
     return new Map(this.history);
   }
 
-  /**
-   * A restore forgets the keys that were issued after its backup, and also the later revocations, removals and renewals.
-   * The restored cluster must therefore assume that each key of the backup was renewed until now.
-   */
+  /** A restore forgets the keys that were issued after its backup, and also the later revocations, removals and renewals. */
   restore(history: History): void {
     this.history = new Map(history);
+    this.allowForLostRenewals();
+  }
+
+  /** A restored cluster must assume that each key of the backup was renewed until it began to serve. */
+  allowForLostRenewals(): void {
     for (const key of this.all) this.allowRenewalNow(key);
   }
 

@@ -137,6 +137,7 @@ async function restoreBackup(stage: RenewalStage, forger: Forger): Promise<void>
   stage.onRestore();
   await stage.write();
   await forger.renew(unknown);
+  keys.allowForLostRenewals(); // the cluster has done so at that request, or earlier
   if (revoked !== null) await forger.reuse(revoked);
   if (keys.live.includes(revived)) await revokeKey(stage, forger, revived);
   mark("renewal: cluster restored");
