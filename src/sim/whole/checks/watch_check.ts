@@ -132,7 +132,9 @@ export class WatchCheck {
       .flatMap(({ node }) => (node?.hosts(group) === true ? [node.view(group)] : []))
       .filter(({ isApplying, appliedIndex }) => isApplying && appliedIndex === this.reference.appliedIndex);
     const isTrue = [this.reference.store, ...applying].some(({ compactedRevision }) => this.from <= compactedRevision);
-    check(isTrue, "U5", () => `${this.client.name} was told that revision ${this.from} is compacted`);
+    // A watcher that has seen a skipped revision has seen a change that is lost.
+    const isLost = this.reference.store.gaps.some(({ before, after }) => before < this.from - 1 && this.from < after);
+    check(isTrue || isLost, "U5", () => `${this.client.name} was told that revision ${this.from} is compacted`);
     this.isCompacted = true;
   }
 
