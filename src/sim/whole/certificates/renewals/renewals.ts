@@ -57,7 +57,7 @@ export async function runRenewals(cluster: RenewalCluster): Promise<void> {
     await forger.imitate(pick(random, keys.all));
     cluster.trace.note(name.length, () => `step: ${name}`);
     // A restore needs every machine to be down.
-    const faults = name === faulty && step !== restoreBackup ? injectFaults(stage) : null;
+    const faults = name === faulty && step !== restoreBackup ? injectFaults(stage, step) : null;
     await step(stage, forger);
     await faults;
   }
@@ -99,8 +99,10 @@ function keyInUse({ random, fleet, keys }: RenewalStage): IssuedKey {
   return pick(random, [renewed, used, keys.all].find(({ length }) => length > 0) ?? []);
 }
 
-async function injectFaults({ cluster, fleet }: RenewalStage): Promise<void> {
+async function injectFaults({ cluster, fleet }: RenewalStage, step: Step): Promise<void> {
   const { plan } = cluster;
+  // A host whose request to join has timed out gets the next id, which a simulated machine cannot take.
+  if (step === replaceHost) await cluster.until(() => cluster.host(cluster.machines.length).node !== null);
   const faults = wholeFaults(() => undefined);
   const endFaults = startFaults(cluster, plan, faults);
   // A machine that has crashed stays down for up to four election timeouts.
