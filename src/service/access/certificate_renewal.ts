@@ -7,7 +7,7 @@ import { isDrawnSerial } from "../../net/tls/serial_number.ts";
 import { featureLevels } from "../../wire/mod.ts";
 import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
-import { caRecord, rotationIn } from "../join/join_records.ts";
+import { caRecord, hasDeadlinePassed } from "../join/join_records.ts";
 import { leftBy, withMachine } from "./certificate_machines.ts";
 import {
   isHostKey,
@@ -111,6 +111,5 @@ export function acceptedSigner(context: ServiceContext, certificate: ClientCerti
 function dueAt(context: ServiceContext, certificate: ClientCertificate, record: RenewableCertificate): number | null {
   if (signerOf(context, certificate) === ownCasOf(context)[0])
     return Math.min(certificate.expiresAt, lastExpiryOf(record)) - record.lifetimeMs / 2;
-  const deadline = rotationIn(context.node.records)?.endsAt ?? Infinity;
-  return context.platform.wallTime() < deadline ? 0 : null;
+  return hasDeadlinePassed(context.node.records, context.platform.wallTime()) ? null : 0;
 }

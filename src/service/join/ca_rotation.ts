@@ -15,6 +15,7 @@ import {
   type Rotation,
   rotationRecord,
   rotationIn,
+  hasDeadlinePassed,
   requireAuthority,
   adoptedRecordPrefix,
   type Authority,
@@ -126,7 +127,7 @@ export async function finishRotation(call: Call): Promise<void> {
   if (!mayLeaveOut(context, waiting)) return;
   const { records } = node;
   const endedAt = context.platform.wallTime();
-  const isPastDeadline = endedAt >= (rotationIn(records)?.endsAt ?? Infinity);
+  const isPastDeadline = hasDeadlinePassed(records, endedAt);
   if (!isPastDeadline && holdersOfOldCa(context).length > 0) return;
   const exposedBy = waiting.filter((id) => hasCertificate(records, id));
   const authority = requireAuthority(records);

@@ -75,6 +75,11 @@ export function rotationIn(records: Records): Rotation | null {
   return record === null ? null : (JSON.parse(record.value) as Rotation);
 }
 
+/** Whether the rotation in progress has a deadline that is not after `now`. */
+export function hasDeadlinePassed(records: Records, now: number): boolean {
+  return now >= (rotationIn(records)?.endsAt ?? Infinity);
+}
+
 /** Stores or deletes the rotation, unless it has changed since `records`. */
 export function rotationChange(records: Records, rotation: Rotation | null): RecordChange {
   const value = rotation === null ? null : JSON.stringify(rotation);
