@@ -90,6 +90,12 @@ export function unreadable(
   return requested > revision ? { error: "FUTURE_REVISION", revision } : null;
 }
 
+/** The error of a watch from `revision`, or null. A watcher that has seen a skipped revision has seen a change that is lost. */
+export function lostBefore(view: HistoricalView, revision: number): ReturnType<typeof unreadable> {
+  const lost = revision - 1 > view.compactedRevision ? unreadable(view, revision - 1) : null;
+  return lost?.error === "COMPACTED" && revision < lost.revision ? lost : null;
+}
+
 /** The versions of a key before `below`, newest first, down to the version visible at the oldest readable revision. */
 export function versionsOf(view: HistoricalView, key: string, below = Infinity): readonly Change[] {
   const readable: Change[] = [];
@@ -145,9 +151,8 @@ function expectedChanges(view: HistoricalView, query: WatchQuery, isRetained: bo
   const { revision, compactedRevision } = view;
   const { from } = query;
   if (from.revision <= compactedRevision && !isRetained) return { error: "COMPACTED", revision: compactedRevision };
-  // A watcher that has seen a skipped revision has seen a change that is lost.
-  const lost = from.revision - 1 > compactedRevision ? unreadable(view, from.revision - 1) : null;
-  if (lost?.error === "COMPACTED" && from.revision < lost.revision) return lost;
+  const lost = lostBefore(view, from.revision);
+  if (lost !== null) return lost;
   const changes = view.changesAfter(from.revision - 1);
   const first = changes.filter((change) => change.revision === from.revision).slice(from.skip);
   const later = changes.filter((change) => change.revision > from.revision);

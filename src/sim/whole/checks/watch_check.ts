@@ -1,6 +1,6 @@
 /** Compares what one watch receives with the changes of the reference, over any protocol (U5). */
 import type { Reference } from "../../model/reference.ts";
-import { type Change, isWatched } from "../../model/reference_history.ts";
+import { type Change, isWatched, lostBefore } from "../../model/reference_history.ts";
 import { check } from "../../run/violation.ts";
 import type { KeySpan } from "../../workload/operations.ts";
 import { allows, type Identity } from "./access.ts";
@@ -132,8 +132,7 @@ export class WatchCheck {
       .flatMap(({ node }) => (node?.hosts(group) === true ? [node.view(group)] : []))
       .filter(({ isApplying, appliedIndex }) => isApplying && appliedIndex === this.reference.appliedIndex);
     const isTrue = [this.reference.store, ...applying].some(({ compactedRevision }) => this.from <= compactedRevision);
-    // A watcher that has seen a skipped revision has seen a change that is lost.
-    const isLost = this.reference.store.gaps.some(({ before, after }) => before < this.from - 1 && this.from < after);
+    const isLost = lostBefore(this.reference.store, this.from) !== null;
     check(isTrue || isLost, "U5", () => `${this.client.name} was told that revision ${this.from} is compacted`);
     this.isCompacted = true;
   }
