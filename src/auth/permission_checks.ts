@@ -1,5 +1,7 @@
 /** Finds the permission that a request is missing. Checks only the keys and ranges in its commands or queries. */
 import { unreachable } from "../lib/assert.ts";
+import { decode } from "../lib/codec.ts";
+import { prefixEnd } from "../lib/key_order.ts";
 import {
   areSingleKeyCommands,
   CommandCursor,
@@ -9,11 +11,13 @@ import {
   readOnce,
   decodeQuery,
   decodeTxn,
+  deploymentOperation,
   isFingerprintLeaseId,
   type KeyRange,
   type Query,
   QueryCursor,
   someCommand,
+  typeChanges,
   wrappedCommand,
 } from "../wire/mod.ts";
 import type { Rights } from "./rights.ts";
@@ -57,6 +61,15 @@ function missingForCommand(cursor: CommandCursor, rights: Rights): MissingPermis
       return missingForCommands(readOnce(cursor.body()).commands, rights);
     case "query":
       return missingForQuery(decodeQuery(cursor.body()), rights);
+    case "types": {
+      const denied = decode(typeChanges, cursor.body()).find(({ key }) => !rights.mayWriteKey(key, 0, key.length));
+      return denied === undefined ? null : { kind: "key", access: "write", key: denied.key.slice() };
+    }
+    case "deployment": {
+      const { prefix } = decode(deploymentOperation, cursor.body());
+      const range = { start: prefix, end: prefixEnd(prefix) };
+      return rights.mayWrite(range) ? null : { kind: "range", access: "write", range: copyRange(range) };
+    }
     case "as":
     case "within":
       return missingForCommand(wrappedCommand(cursor), rights);
@@ -106,6 +119,8 @@ export function missingForQuery(query: Query, rights: Rights): MissingPermission
     case "rangeHistory":
     case "created":
     case "turn":
+    case "types":
+    case "deployments":
       return rights.mayRead(query) ? null : { kind: "range", access: "read", range: copyRange(query) };
     case "lease": // its keys are looked at in the answer
     case "leases":

@@ -216,6 +216,7 @@ function* applyCompoundCommand(
     case "txn": {
       const responseBytesMax = Math.min(context.responseBytesMax, txnResponseBytesMax);
       const outcome = yield* applyTxn(keys, command.body(), { responseBytesMax, budget });
+      if (outcome.hasRecords) raiseLevel(state, featureLevels.configurations);
       result.changed = outcome.changed;
       result.status = outcome.status;
       result.body = outcome.body;
@@ -240,7 +241,9 @@ function* applyCompoundCommand(
       limitResponse(result, Math.max(context.responseBytesMax, writeResultsRatioMax * command.body().length));
       break;
     case "query":
-      assert(false, "query outside of a transaction");
+    case "types":
+    case "deployment":
+      assert(false, "a part of a transaction was applied alone");
     default:
       unreachable(command.kind);
   }

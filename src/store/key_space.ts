@@ -32,6 +32,7 @@ import {
   Versions,
   type Attribution,
 } from "./memory/mod.ts";
+import { KeyTypes } from "./key_types.ts";
 import { Leases } from "./leases.ts";
 import { RevisionTimes } from "./revision_times.ts";
 import { gapAround } from "./skipped_revisions.ts";
@@ -52,6 +53,7 @@ export class KeySpace {
   readonly versions: Versions;
   readonly history: History;
   readonly times = new RevisionTimes();
+  readonly types = new KeyTypes();
   /** Invariant: a key is attached to the lease that its newest version names, which exists. */
   readonly leases = new Leases();
   readonly creationOrders = new CreationOrders(this);
@@ -260,6 +262,7 @@ export class KeySpace {
     this.retained.afterCompaction();
     yield* inSteps((keysMax) => this.leases.aliases.compact(target, keysMax), budget);
     yield* inSteps((keysMax) => this.times.compact(target, keysMax), budget);
+    yield* this.types.compact(() => target, budget);
     while (this.versions.defragment()) yield;
   }
 

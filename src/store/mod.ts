@@ -20,6 +20,7 @@
  *     store_state.ts      the replicated state, which consists of:
  *     key_space.ts          keys with their versions; history.ts keeps the changes in order
  *     revision_times.ts     the times of revisions
+ *     key_types.ts          the types that applies have recorded
  *     leases.ts             leases with the keys attached to them
  *     sessions.ts           responses to requests with an id
  *     spaces.ts             the directory of spaces

@@ -61,6 +61,7 @@ export class PriorStore {
       case "range":
       case "count":
       case "created":
+      case "types":
         return keys.hasRevision(query.revision ?? keys.revision);
       case "turn":
         return keys.hasRevision(keys.revision);
@@ -70,6 +71,7 @@ export class PriorStore {
       case "rangeHistory":
       case "revisionAt":
       case "times":
+      case "deployments":
         return keys.isUncompacted;
       case "settings":
       case "aliases":

@@ -9,6 +9,7 @@ import type {
   HistoryFilter,
   HistoryQuery,
   LastWriteQuery,
+  TypesQuery,
 } from "../wire/mod.ts";
 import {
   countedKeysMax,
@@ -20,8 +21,10 @@ import {
   writeGetResponse,
   writeHistoryResponse,
   writeLastWriteResponse,
+  writeTypesResponse,
   writeUnavailableRevision,
 } from "../wire/mod.ts";
+import type { KeyTypes } from "./key_types.ts";
 import type { ReadableKeys, KeyVisitor } from "./readable_keys.ts";
 import { noRow } from "./memory/mod.ts";
 import type { WorkBudget } from "./work.ts";
@@ -100,6 +103,16 @@ export function serveLastWrite(
   const { lease } = versions.metadata(isDelete ? versions.rows.previous(row) : row);
   const second = times.secondOf(modRevision);
   writeLastWriteResponse(responses, keys.revision, { modRevision, isDelete, lease, second, author, annotation });
+}
+
+export function serveTypes(keys: ReadableKeys, types: KeyTypes, query: TypesQuery, responses: ByteWriter): void {
+  const { revision: storeRevision, history } = keys;
+  const revision = query.revision ?? storeRevision;
+  if (!isReadable(keys, revision, responses)) return;
+  // A compaction drops the evidence of a removed record, and a restore may have lost the revision.
+  const isKnown = query.since !== null && query.since >= history.compactedRevision && !gapAround(keys, query.since);
+  const page = types.page(query, { revision, since: isKnown ? query.since : null, storeRevision });
+  writeTypesResponse(responses, { ...page, revision: storeRevision });
 }
 
 /** Counts the keys of a range, or of its first part. Returns whether more remain to be counted. */

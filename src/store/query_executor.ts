@@ -9,6 +9,7 @@ import {
   type RangeQuery,
   type TurnQuery,
   writeAliasesResponse,
+  writeDeploymentsResponse,
   writeGetResponse,
   writeRevisionAtResponse,
   writeSettingsResponse,
@@ -20,7 +21,7 @@ import type { KeySpace } from "./key_space.ts";
 import { serveLease, serveLeases, type LeaseClock } from "./lease_queries.ts";
 import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
 import type { OrderCache } from "./order_cache.ts";
-import { serveCount, serveGet, serveHistory, isReadable, serveLastWrite } from "./queries.ts";
+import { serveCount, serveGet, serveHistory, isReadable, serveLastWrite, serveTypes } from "./queries.ts";
 import { serveCreated, serveTurn } from "./queue_queries.ts";
 import { serveRangeHistory } from "./range_history.ts";
 import { RangePage } from "./range_page.ts";
@@ -164,6 +165,12 @@ export class QueryExecutor {
         break;
       case "lastWrite":
         serveLastWrite(keys, state.keys.times, query, responses);
+        break;
+      case "types":
+        serveTypes(keys, state.keys.types, query, responses);
+        break;
+      case "deployments":
+        writeDeploymentsResponse(responses, { revision: keys.revision, prefixes: [] });
         break;
       case "rangeHistory": {
         const decodedBytesMax = options.room?.pageBytesMax ?? Infinity;

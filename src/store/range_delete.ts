@@ -1,4 +1,5 @@
 /** Deletes a range: all its keys in one revision, however many slices that takes. */
+import { isSingleKey } from "../lib/key_order.ts";
 import type { KeyRange } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { WorkBudget, SlicedWork } from "./work.ts";
@@ -16,7 +17,11 @@ export function* deleteRange(
     const cost = victims.length === 0 ? 0 : keys.deleteAll(victims, { revision: begin(), detachedLease: 0 });
     deleted += victims.length;
     const isOver = budget.spendAndCheck(cost);
-    if (victims.length < stepLimit) return deleted;
+    if (victims.length < stepLimit) {
+      // The nulls of a configuration have no keys, and must not outlast it. etcd deletes a single key as a range.
+      if (deleted > 0 && !isSingleKey(range)) yield* keys.types.clear(range, keys.revision, budget);
+      return deleted;
+    }
     if (isOver) yield;
   }
 }

@@ -7,6 +7,7 @@ import {
   rangeItemBytes,
   rangeResponseBytesMax,
   messageBytesMax,
+  typesPageLimits,
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 
@@ -28,6 +29,7 @@ export function queryBytesOf(keys: KeySpace | null, query: Query): number {
   if (query.kind === "get")
     return keys === null ? assumed.valueOfMany : keys.versions.rows.length(keys.find(query.key));
   if (query.kind === "changes" || query.kind === "rangeHistory") return changesResponseBytesMax;
+  if (query.kind === "types") return Math.min(typesPageLimits.bytesMax, 2 * (keys?.types.bytes ?? Infinity));
   if (query.kind === "lastWrite") return 2 * messageBytesMax;
   if (query.kind === "created") return query.limit * (query.keysOnly ? assumed.key : assumed.valueOfMany);
   if (query.kind === "leases") return listedBytes * Math.min(query.limit, keys?.leases.size ?? assumed.listed);

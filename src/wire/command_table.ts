@@ -184,6 +184,9 @@ export const commandTable = {
     isOtherSpaceOnly: true,
     describe: () => ({ fields: {}, text: "seal the space for its removal" }),
   }),
+  /** Only inside a transaction, like `deployment`: see configuration_codec.ts. */
+  types: { number: 26, level: featureLevels.configurations, sender: "keyUser" },
+  deployment: { number: 27, level: featureLevels.configurations, sender: "keyUser" },
 } as const satisfies Record<string, CommandDefinition | HandWritten>;
 
 export type CommandKind = keyof typeof commandTable;

@@ -51,6 +51,8 @@ export const featureLevels = {
   renewal: 10,
   /** The messages with which a follower commits an entry, and responds to a write that it has forwarded. */
   followerCommits: 10,
+  /** The types and the deployments that an apply records. */
+  configurations: 10,
 } as const;
 
 /** The level of this build. */
@@ -76,7 +78,7 @@ const descriptions = [
   "values on disk, for data larger than memory",
   "stored responses that fit the memory of every member, revoked certificates, spares, the repair of single values, and authors in the history",
   "messages in the history, and the detection of hotfixes by kv apply",
-  "client certificates that renew themselves, writes through a follower in one round trip, the safe removal of spaces, and fencing tokens that keep rising after a removal or an accepted loss",
+  "the types and the last deployments of a configuration, client certificates that renew themselves, writes through a follower in one round trip, the safe removal of spaces, and fencing tokens that keep rising after a removal or an accepted loss",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */

@@ -3,6 +3,7 @@ export * from "./annotation_codec.ts";
 export * from "./as_codec.ts";
 export * from "./changes_codec.ts";
 export * from "./common_fields.ts";
+export * from "./configuration_codec.ts";
 export * from "./frame.ts";
 export * from "./frame_reader.ts";
 export * from "./command_codec.ts";

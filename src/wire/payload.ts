@@ -1,12 +1,13 @@
 /** Batches of commands: their validation on receipt, and the entry payload that apply reads. */
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import { checkFormat } from "../lib/codec.ts";
+import { checkFormat, decode } from "../lib/codec.ts";
 import { CorruptError, WrongFormatError } from "../lib/errors.ts";
 import { type Annotation, validateMessage } from "./annotation_codec.ts";
 import { wrappedCommand } from "./as_codec.ts";
 import { CommandCursor, areSingleKeyCommands } from "./command_codec.ts";
 import { commandTable, decodeCompact, validateDefined } from "./command_table.ts";
+import { deploymentOperation, typeChanges } from "./configuration_codec.ts";
 import {
   type BatchCheck,
   type CommandLimits,
@@ -89,9 +90,11 @@ function validateCommand(
     case "once":
       return validateOnce(cursor.body(), insideOnce(enclosing), limits);
     case "query":
+    case "types":
+    case "deployment":
     case "as":
     case "within":
-      checkBody(cursor, enclosing); // always throws for a query
+      checkBody(cursor, enclosing); // always throws for a part of a transaction
       return validationFailure(
         "INVALID_REQUEST",
         "Cannot act as a user: only the leader may attach a user to a command",
@@ -120,6 +123,17 @@ export function validateOperation(cursor: CommandCursor, limits: CommandLimits):
       return (
         validateBoundLength("delete", "start", cursor.keyLength) ??
         validateBoundLength("delete", "end", cursor.restLength)
+      );
+    case "types":
+      for (const { key } of decode(typeChanges, cursor.body())) {
+        const failure = validateKeyLength("record the type", key.length);
+        if (failure !== null) return failure;
+      }
+      return validateLevel("record types", commandTable.types.level, limits);
+    case "deployment":
+      return (
+        validateBoundLength("deploy", "start", decode(deploymentOperation, cursor.body()).prefix.length) ??
+        validateLevel("record a deployment", commandTable.deployment.level, limits)
       );
     default: {
       const query = decodeQuery(cursor.body());
@@ -210,7 +224,9 @@ function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
       checkBody(wrappedCommand(cursor), { ...enclosing, hasUser: true });
       return;
     case "query":
-      throw new CorruptError("a query outside of a transaction");
+    case "types":
+    case "deployment":
+      throw new CorruptError(`a ${cursor.kind} outside of a transaction`);
     default:
       checkFormat(commandTable[cursor.kind].body, cursor.body());
   }

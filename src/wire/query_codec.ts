@@ -25,6 +25,7 @@ import {
 import { CorruptError } from "../lib/errors.ts";
 import { changesBody } from "./changes_codec.ts";
 import { type KeyRange, noBytes, optionalU53, shortBytes } from "./common_fields.ts";
+import { deploymentsQueryBody, typesQueryBody } from "./configuration_codec.ts";
 import { historyFilter, rangeHistoryFields } from "./history_codec.ts";
 import { leasesPageMax } from "./lease_query_codec.ts";
 import {
@@ -198,6 +199,13 @@ const queryTable = {
   }),
   created: define({ number: 30, body: createdBody, validate: validateCreated }),
   turn: define({ number: 31, body: turnBody, validate: validateTurn }),
+  /** These two need no level: a node that lags would otherwise report a configuration without its types. */
+  types: define({ number: 32, body: typesQueryBody, validate: (range) => validateRange("read the types", range) }),
+  deployments: define({
+    number: 33,
+    body: deploymentsQueryBody,
+    validate: (range) => validateRange("read the deployments", range),
+  }),
 };
 
 const byNumber: QueryDefinition<Query>[] = [];
@@ -233,6 +241,8 @@ export const writeRevisionAtQuery = writerOf(queryTable.revisionAt);
 export const writeTimesQuery = writerOf(queryTable.times);
 export const writeCreatedQuery = writerOf(queryTable.created);
 export const writeTurnQuery = writerOf(queryTable.turn);
+export const writeTypesQuery = writerOf(queryTable.types);
+export const writeDeploymentsQuery = writerOf(queryTable.deployments);
 const writePastGet = writerOf(queryTable.getAt);
 
 /** Throws a {@link ProaError} when the key is empty or too long. */

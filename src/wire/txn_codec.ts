@@ -6,7 +6,8 @@
  *                      of a range: the target with flagRange, and after the key u16 endLength, end.
  *                      Requires the feature level `ranges` ({@link featureLevels})
  *     operation        a put or delete without a condition (command_codec), or a "query": a get or range (query_codec)
- *                      or, from the feature level `queues` on, a query by creation (queue_codec)
+ *                      or, from the feature level `queues` on, a query by creation (queue_codec);
+ *                      last, the types and the deployment of an apply (configuration_codec), whose results are "omitted"
  *     body of result   u8 branch (1: then), u8 count, for each operation: u8 kind, then
  *                      put: u53 modRevision   delete: u32 deleted   query: response (response_codec)   omitted: nothing
  *
@@ -14,9 +15,10 @@
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
-import { expectEnd } from "../lib/codec.ts";
+import { checkFormat, expectEnd } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { beginBodyCommand, CommandCursor, endBodyCommand, writeBodyCommand } from "./command_codec.ts";
+import { deploymentOperation, typeChanges } from "./configuration_codec.ts";
 import {
   largeTxnLimits,
   type ValidationFailure,
@@ -166,7 +168,13 @@ export function decodeTxn(body: Uint8Array): Txn {
 function readBranch(reader: ByteReader, length: number): Uint8Array {
   if (length === 0) return noOperations;
   const branch = reader.bytes(length);
-  for (const operation = new CommandCursor(branch); operation.next();) checkOperation(operation);
+  let stage = 0;
+  for (const operation = new CommandCursor(branch); operation.next();) {
+    checkOperation(operation);
+    const next = operation.kind === "deployment" ? 2 : operation.kind === "types" ? 1 : 0;
+    if (stage > 0 && next <= stage) throw new CorruptError("an operation after the records of a transaction");
+    stage = next;
+  }
   return branch;
 }
 
@@ -198,6 +206,8 @@ function checkOperation(operation: CommandCursor): void {
     const query = decodeQuery(operation.body());
     const readsKeys = query.kind === "get" || query.kind === "range" || query.kind === "created";
     if (!readsKeys || query.revision !== null) throw new CorruptError("a query that is not allowed in a transaction");
+  } else if (kind === "types" || kind === "deployment") {
+    checkFormat(kind === "types" ? typeChanges : deploymentOperation, operation.body());
   } else if (kind !== "put" && kind !== "delete" && kind !== "deleteRange") {
     throw new CorruptError(`a "${kind}" inside a transaction`);
   }
@@ -259,7 +269,7 @@ function validateNoDuplicateKeys(branch: Uint8Array): ValidationFailure | null {
   const puts = new Set<string>();
   const deleted: { readonly start: string; readonly end: string | null }[] = [];
   for (const operation = new CommandCursor(branch); operation.next();) {
-    if (operation.kind === "query") continue;
+    if (operation.kind === "query" || operation.kind === "types" || operation.kind === "deployment") continue;
     const key = operation.keyText();
     if (operation.kind === "put") {
       if (puts.has(key)) return duplicateKey("twice");

@@ -4,6 +4,7 @@ import { proa } from "../../lib/errors.ts";
 import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
 import { pageKeysMax, pagesOf } from "../../lib/pages.ts";
 import { pageSize } from "../../lib/simulation.ts";
+import type { KeyType } from "../../lib/value_types.ts";
 import { type KeyRange, keyBytes, largeTxnLimits } from "../../wire/mod.ts";
 import type { CallOptions, RangeOptions } from "../calls.ts";
 import type { KeyValue } from "../keys/key_value.ts";
@@ -19,6 +20,8 @@ export type { KeyFate, WantedPut } from "./planner.ts";
 /** What a prefix should hold. All keys begin with `prefix`, and no put has `ttlMs`. */
 export interface WantedKeys extends WantedPuts {
   readonly prefix: Uint8Array;
+  /** The nulls of the document, which have a record but no key. */
+  readonly nulls?: readonly { readonly key: Uint8Array; readonly type: KeyType }[];
 }
 
 export interface PlannedKey {

@@ -1,12 +1,16 @@
 /** Decides what an apply or an import does with each key. Pure: the caller reads the stored keys, and writes the changes. */
 import { assert } from "../../lib/assert.ts";
 import { compareBytes } from "../../lib/key_order.ts";
+import type { KeyType } from "../../lib/value_types.ts";
 import { keyText, type PutCommand } from "../../wire/mod.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { isProtected, type KeyPolicy } from "../leases/protected_keys.ts";
 
 /** Only an import has `ttlMs`. Such a put always differs from the stored key, because it starts a new lease. */
-export type WantedPut = Pick<PutCommand, "key" | "value" | "ifRevision" | "ttlMs">;
+export type WantedPut = Pick<PutCommand, "key" | "value" | "ifRevision" | "ttlMs"> & {
+  /** What an apply records about the key. Absent for text without a type. */
+  readonly type?: KeyType | undefined;
+};
 
 /** What the keys should hold. */
 export interface WantedPuts {

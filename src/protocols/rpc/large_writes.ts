@@ -96,6 +96,7 @@ function operationsIn(commands: Uint8Array, depth: number): number {
 function operationsOf(cursor: CommandCursor, depth: number): number {
   const { kind } = cursor;
   if (kind === "put" || kind === "delete" || kind === "deleteRange" || kind === "query") return 1;
+  if (kind === "types" || kind === "deployment") return 1; // a branch has one of each, with its own limit
   if (kind === "once" && depth === 0) return 1 + operationsIn(readOnce(cursor.body()).commands, 1);
   if (kind !== "txn" || depth > 1) return 1 + Math.floor(cursor.body().length / bytesPerOperation);
   const txn = decodeTxn(cursor.body());

@@ -45,8 +45,8 @@ export class Coverage {
       ]),
       ...Array.from(etcdMethods, (name) => `etcd ${name}`),
       ...libraryNames.map((name) => `library ${name}`),
-      // A query is only a part of a transaction.
-      ...commandKinds.flatMap((kind) => (kind === "query" ? [] : `log command ${kind}`)),
+      // These are only parts of a transaction.
+      ...commandKinds.flatMap((kind) => (["query", "types", "deployment"].includes(kind) ? [] : `log command ${kind}`)),
       ...markNames.map((name) => `mark ${name}`),
     ];
     return all

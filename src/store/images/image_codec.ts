@@ -23,6 +23,8 @@
  *    12 times      oldest first: u53 revision, u53 second (0: unknown). Only from format 19 on
  *    13 author     of the next revision: u32 length, name. This section and the lengths in brackets exist only from
  *                  format 20 on. Older formats have no authors
+ *    14 types      in key order: u32 length, u16 keyLength, key, and its versions from the newest to the oldest, each with
+ *                  u53 revision and a type (configuration_codec.ts). Only from format 22 on
  *     author       in sections 2 and 3: the name in UTF-8; from format 21 on, optionally u8 255 and an annotation
  *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease,
  *                  [u16 authorLength]
@@ -118,6 +120,7 @@ const formats = [
   { level: featureLevels.time, format: 19 },
   { level: featureLevels.authors, format: 20 },
   { level: featureLevels.annotations, format: 21 },
+  { level: featureLevels.configurations, format: 22 },
 ] as const;
 
 /** The oldest format that supports the cluster's agreed feature level. */

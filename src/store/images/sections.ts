@@ -5,7 +5,7 @@
 import { Rules } from "../../auth/rules.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { u53 } from "../../lib/codec.ts";
+import { decode, fields, repeated, sized, u53 } from "../../lib/codec.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import {
   decodeSettings,
@@ -13,10 +13,13 @@ import {
   featureLevels,
   keyBytes,
   keyText,
+  keyTypeBody,
+  shortBytes,
   storedSettings,
   supportedLevel,
   writeSettings,
 } from "../../wire/mod.ts";
+import { versionsOf } from "../key_types.ts";
 import { type Extent, noRow, type Row, unattributed, type ValueReference, type Versions } from "../memory/mod.ts";
 import { Records } from "../records.ts";
 import { Spaces } from "../spaces.ts";
@@ -128,6 +131,7 @@ const sections: readonly Section[] = [
     capture: ({ keys }) => listOf([new TextEncoder().encode(keys.versions.author)], writeSized),
     restore: ({ state }) => sizedItems((name) => state.keys.versions.setAuthor(new TextDecoder().decode(name))),
   },
+  { level: featureLevels.configurations, capture: captureTypes, restore: restoreTypes },
 ];
 
 /** The sections of an image in this format, in encoding order. */
@@ -330,6 +334,31 @@ function restoreTimes({ state: { keys } }: Destination): ItemDecoder {
   });
 }
 
+const storedTypes = fields({ key: shortBytes, versions: repeated(fields({ revision: u53, type: keyTypeBody })) });
+const sizedTypes = sized(storedTypes);
+
+function captureTypes({ keys: { types } }: StoreState): SectionWriter {
+  const view = types.view();
+  const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
+    while (!isFull()) {
+      const next = view.next();
+      if (next.done === true) return true;
+      const [key, newest] = next.value;
+      sizedTypes.write(writer, { key: keyBytes(key), versions: [...versionsOf(newest)] });
+    }
+    return false;
+  };
+  return { count: types.size, write };
+}
+
+function restoreTypes({ state: { keys } }: Destination): ItemDecoder {
+  return sizedItems((bytes) => {
+    const { key, versions } = decode(storedTypes, bytes);
+    if ((versions[0]?.revision ?? 0) > keys.revision || !keys.types.restore(keyText(key), versions))
+      throw new CorruptError("the types in the snapshot are out of order");
+  });
+}
+
 /** A section of immutable items. */
 function listOf<Item>(items: ArrayLike<Item>, writeItem: (writer: ByteWriter, item: Item) => void): SectionWriter {
   let next = 0;
@@ -354,11 +383,11 @@ function writeSized(writer: ByteWriter, bytes: Uint8Array): void {
 }
 
 /** Items that {@link writeSized} wrote. `decode` gets a view. */
-function sizedItems(decode: (bytes: Uint8Array) => void): ItemDecoder {
+function sizedItems(decodeItem: (bytes: Uint8Array) => void): ItemDecoder {
   let length = 0;
   return {
     headBytes: 4,
     decodeHead: (reader) => (length = reader.u32()),
-    decodeBody: (reader) => decode(reader.bytes(length)),
+    decodeBody: (reader) => decodeItem(reader.bytes(length)),
   };
 }

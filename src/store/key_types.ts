@@ -1,0 +1,192 @@
+/**
+ * The types that applies have recorded, by key, with their earlier versions. It is independent of the keys: the record of a
+ * null has no key, and a record outlasts the delete of its key, so that a put of that key has the type again.
+ */
+import sortedBtree from "sorted-btree";
+import { crc32 } from "../lib/checksum.ts";
+import { encode } from "../lib/codec.ts";
+import { defaultExport } from "../lib/commonjs.ts";
+import { pageSize } from "../lib/simulation.ts";
+import { type KeyType, sameKeyType } from "../lib/value_types.ts";
+import {
+  keyBytes,
+  type KeyRange,
+  keyText,
+  keyTypeBody,
+  type TypeChange,
+  typesPageLimits,
+  type TypesResponse,
+} from "../wire/mod.ts";
+import { compareStrings } from "./memory/mod.ts";
+import { hashOfNumbers, type RecordHash, StateHash } from "./state_hash.ts";
+import type { SlicedWork, WorkBudget } from "./work.ts";
+
+/** Immutable, so that an image shares it. Invariant: revisions decrease along `older`, and the oldest version has a type. */
+export interface TypeVersion {
+  readonly revision: number;
+  /** Null if the revision has removed the record. */
+  readonly type: KeyType | null;
+  readonly older: TypeVersion | null;
+}
+
+const BTree = defaultExport(sortedBtree);
+
+/** The cost of changing one record. */
+const changeCost = 4;
+
+export class KeyTypes {
+  /** The encoded size of all versions with their keys. */
+  bytes = 0;
+  /** By {@link keyText}. */
+  private readonly newest = new BTree<string, TypeVersion>(undefined, compareStrings);
+  /** The keys that have more than one version. */
+  private readonly superseded = new Set<string>();
+  private readonly hash = new StateHash();
+  /** An upper bound on the revisions of all versions. */
+  private changedRevision = 0;
+
+  /** The number of keys that have a version. */
+  get size(): number {
+    return this.newest.size;
+  }
+
+  /** The record of a key, given as {@link keyText}, at a revision that is not compacted. */
+  at(key: string, revision = Infinity): KeyType | null {
+    return versionAt(this.newest.get(key) ?? null, revision)?.type ?? null;
+  }
+
+  /** Applies the operation `types` at `revision`, the newest one. */
+  *change(changes: readonly TypeChange[], revision: number, budget: WorkBudget): SlicedWork {
+    for (const { key, type } of changes) {
+      this.set(keyText(key), type, revision);
+      if (budget.spendAndCheck(changeCost)) yield;
+    }
+  }
+
+  /** Removes the records of a range at `revision`, the newest one. */
+  *clear(range: KeyRange, revision: number, budget: WorkBudget): SlicedWork {
+    if (this.size === 0) return;
+    for (const [key] of entriesIn(this.newest.clone(), range)) {
+      this.set(key, null, revision);
+      if (budget.spendAndCheck(changeCost)) yield;
+    }
+  }
+
+  /** Drops the versions that only revisions below `oldestOf(key)` show. */
+  *compact(oldestOf: (key: string) => number, budget: WorkBudget): SlicedWork {
+    for (const key of this.superseded) {
+      const versions = [...versionsOf(this.newest.get(key) ?? null)];
+      const oldest = oldestOf(key);
+      const shown = versions.findIndex(({ revision }) => revision <= oldest);
+      const count = shown === -1 ? versions.length : versions[shown]?.type === null ? shown : shown + 1;
+      if (count < versions.length) {
+        for (const version of versions.splice(count)) this.forget(key, version);
+        this.store(key, linked(versions));
+      }
+      if (budget.spendAndCheck(changeCost + versions.length)) yield;
+    }
+  }
+
+  /** One page of the types at `revision`. Versions above `storeRevision` are not visible yet. */
+  page(
+    range: KeyRange,
+    { revision, since, storeRevision }: { revision: number; since: number | null; storeRevision: number },
+  ): Omit<TypesResponse, "revision"> {
+    const page = { validUntil: storeRevision, isUnchanged: since !== null && since <= revision };
+    if (page.isUnchanged && this.changedRevision <= (since ?? 0)) return { ...page, next: null, entries: [] };
+    const entries: TypeChange[] = [];
+    let [visited, bytes] = [0, 0];
+    for (const [key, newest] of entriesIn(this.newest, range)) {
+      if (visited++ === pageSize(typesPageLimits.entriesMax) || bytes > typesPageLimits.bytesMax)
+        return { ...page, isUnchanged: false, next: keyBytes(key), entries };
+      let version: TypeVersion | null = newest;
+      for (; version !== null && version.revision > revision; version = version.older)
+        page.validUntil = Math.min(page.validUntil, version.revision - 1);
+      if (version === null) continue;
+      if (version.revision > (since ?? 0)) page.isUnchanged = false;
+      if (version.type === null) continue;
+      entries.push({ key: keyBytes(key), type: version.type });
+      bytes += key.length + 4 + 2 * version.type.slashes.length + 4 * version.type.numbers.length;
+    }
+    return { ...page, next: null, entries: page.isUnchanged ? [] : entries };
+  }
+
+  /** The keys in order with their versions, unaffected by later changes. */
+  view(): IterableIterator<[string, TypeVersion]> {
+    return this.newest.clone().entries();
+  }
+
+  /** Adds a key of an image, with its versions newest first. Returns false if they are out of order. */
+  restore(key: string, versions: readonly Omit<TypeVersion, "older">[]): boolean {
+    const isOrdered = versions.every(({ revision }, at) => revision > (versions[at + 1]?.revision ?? 0));
+    if (!isOrdered || (versions.at(-1)?.type ?? null) === null || key <= (this.newest.maxKey() ?? "")) return false;
+    for (const version of versions) this.count(key, version);
+    this.store(key, linked(versions));
+    return true;
+  }
+
+  /** The contribution to the state hash. Format (0.7.0): a store without types contributes nothing, and keeps its hash. */
+  hashNumbers(): readonly number[] {
+    return this.size === 0 ? [] : [this.size, ...this.hash.numbers()];
+  }
+
+  private set(key: string, type: KeyType | null, revision: number): void {
+    let older = this.newest.get(key) ?? null;
+    if (sameKeyType(older?.type ?? null, type)) return;
+    if (older?.revision === revision) {
+      this.forget(key, older);
+      ({ older } = older);
+      if (sameKeyType(older?.type ?? null, type)) return this.store(key, older);
+    }
+    this.count(key, { revision, type });
+    this.store(key, { revision, type, older });
+  }
+
+  private store(key: string, newest: TypeVersion | null): void {
+    if (newest === null) this.newest.delete(key);
+    else this.newest.set(key, newest);
+    if ((newest?.older ?? null) === null) this.superseded.delete(key);
+    else this.superseded.add(key);
+  }
+
+  private count(key: string, version: Omit<TypeVersion, "older">): void {
+    const { hash, bytes } = measure(key, version);
+    this.hash.add(hash);
+    this.bytes += bytes;
+    this.changedRevision = Math.max(this.changedRevision, version.revision);
+  }
+
+  private forget(key: string, version: TypeVersion): void {
+    const { hash, bytes } = measure(key, version);
+    this.hash.subtract(hash);
+    this.bytes -= bytes;
+  }
+}
+
+/** From `newest` to the oldest. */
+export function* versionsOf(newest: TypeVersion | null): Generator<TypeVersion, void, void> {
+  for (let version = newest; version !== null; version = version.older) yield version;
+}
+
+function versionAt(newest: TypeVersion | null, revision: number): TypeVersion | null {
+  let version = newest;
+  while (version !== null && version.revision > revision) version = version.older;
+  return version;
+}
+
+function linked(versions: readonly Omit<TypeVersion, "older">[]): TypeVersion | null {
+  return versions.reduceRight<TypeVersion | null>((older, { revision, type }) => ({ revision, type, older }), null);
+}
+
+function* entriesIn(tree: sortedBtree<string, TypeVersion>, range: KeyRange): Generator<[string, TypeVersion]> {
+  const end = range.end === null || range.end.length === 0 ? null : keyText(range.end);
+  for (const entry of tree.entries(keyText(range.start))) {
+    if (end !== null && entry[0] >= end) return;
+    yield entry;
+  }
+}
+
+function measure(key: string, { revision, type }: Omit<TypeVersion, "older">): { hash: RecordHash; bytes: number } {
+  const encoded = encode(keyTypeBody, type);
+  return { hash: hashOfNumbers([crc32(keyBytes(key)), revision, crc32(encoded)]), bytes: key.length + encoded.length };
+}
