@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks the application after a deployment. If this script fails, pipeline.sh undoes the deployment.
+# Checks the application after a deployment. If this script fails, proa undoes the deployment.
 # Replace it with your own test, which should first wait until the application has loaded the new configuration.
 # The argument is the environment.
 set -eu

@@ -5,7 +5,7 @@
 #   staging-plan, production-plan  the read-only users
 #   staging, production            the users that deploy, and the variable HEALTH_URL. Restrict both environments to the
 #                                  branch main, or a pull request can use their secrets.
-# The runners must be able to reach the cluster. Do not re-run an old deployment, because it deploys its old commit.
+# The runners must be able to reach the cluster.
 name: Configuration
 
 on:
@@ -66,13 +66,14 @@ jobs:
     environment: staging
     concurrency:
       group: configuration-staging
-      cancel-in-progress: false # a cancelled deployment is neither checked nor undone
+      cancel-in-progress: false # a killed deployment is neither checked nor undone
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          fetch-depth: 0 # the history shows whether a newer commit is deployed
       - run: sudo apt-get update && sudo apt-get install -y age
       - run: sh config/pipeline.sh install
       - run: sh config/pipeline.sh deploy "$ENVIRONMENT" "$OVERWRITE"
@@ -95,6 +96,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          fetch-depth: 0 # the history shows whether a newer commit is deployed
       - run: sudo apt-get update && sudo apt-get install -y age
       - run: sh config/pipeline.sh install
       - run: sh config/pipeline.sh deploy "$ENVIRONMENT" "$OVERWRITE"

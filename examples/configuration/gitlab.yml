@@ -5,7 +5,7 @@
 #   staging-plan, production-plan  the read-only users
 #   staging, production            the users that deploy, and the variable HEALTH_URL. Protect these variables, or a
 #                                  merge request can use them.
-# Add a pipeline schedule for the drift check, and enable the setting "Prevent outdated deployment jobs".
+# Add a pipeline schedule for the drift check.
 # The runners must be able to reach the cluster.
 
 variables: # for a manual pipeline; the project must allow pipeline variables
@@ -20,7 +20,7 @@ variables: # for a manual pipeline; the project must allow pipeline variables
   image: debian:13-slim
   timeout: 20 minutes
   before_script:
-    - apt-get update && apt-get install -y --no-install-recommends age ca-certificates curl git jq
+    - apt-get update && apt-get install -y --no-install-recommends age ca-certificates curl git
     - sh config/pipeline.sh install
 
 .compare:
@@ -35,7 +35,9 @@ variables: # for a manual pipeline; the project must allow pipeline variables
 .deploy:
   extends: .job
   stage: deploy
-  interruptible: false # a cancelled deployment is neither checked nor undone
+  interruptible: false # a killed deployment is neither checked nor undone
+  variables:
+    GIT_DEPTH: "0" # the history shows whether a newer commit is deployed
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "push"
       changes: [config/**/*]
