@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fitsType, keyTypeOf, namesOf, numberOf, typedValue } from "../../src/lib/value_types.ts";
 
 test("a record gives the names of its key back, under any prefix", () => {
