@@ -142,11 +142,22 @@ const samples: Record<wire.CommandKind, readonly (readonly [(writer: ByteWriter)
   evict: [[(w) => wire.writeEvict(w, 5), "1700000000080000000000000005"]],
   author: [[(w) => wire.writeAuthor(w, "ada"), "1800000000050003616461"]],
   seal: [[(w) => wire.writeSeal(w, {}), "190000000000"]],
+  types: [
+    [
+      (w) =>
+        wire.writeTypeChanges(w, [
+          { key, type: { type: "list", slashes: [1], numbers: [2] } },
+          { key: value, type: null },
+        ]),
+      "1a000000001500016b030400010001000000010000000200017604",
+    ],
+  ],
+  deployment: [[(w) => wire.writeDeployment(w, { prefix: key, restores: 3 }), "1b000000000900000000000000036b"]],
 };
 
 /** The first sample of each kind that a payload can hold. */
 const firstSamples = commandKinds
-  .filter((kind) => kind !== "query")
+  .filter((kind) => !["query", "types", "deployment"].includes(kind))
   .flatMap((kind) =>
     samples[kind].slice(0, 1).map(([write]) => ({ kind, ...commandTable[kind], command: written(write) })),
   );
