@@ -2,9 +2,9 @@
 import { storedLeaseId } from "../../lib/etcd_lease_id.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
+import { lockPrefix } from "../../lib/lock_prefix.ts";
 
-/** The prefix of the keys of all locks, semaphores and elections. */
-export const lockPrefix = "/proa/lock/";
+export { lockPrefix };
 
 /** A key under {@link lockPrefix}. */
 export interface LockKey {

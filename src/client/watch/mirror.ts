@@ -8,7 +8,7 @@ import { isTransient, type WatchedRevision } from "./watch.ts";
 import { stoppable } from "./stoppable.ts";
 import { anySignal } from "../../lib/signals.ts";
 import { mark } from "../../lib/simulation.ts";
-import type { CallOptions, WatchSelection } from "../calls.ts";
+import type { CallOptions, WatchOptions, WatchSelection } from "../calls.ts";
 import type { ClientClock } from "../rpc/router.ts";
 
 /**
@@ -35,12 +35,12 @@ export interface MirrorDependencies {
  * if the history was compacted or the cluster was restored. Only the first load fails if the cluster is unreachable.
  * Throws DATA_FOREIGN in a cluster of another lineage.
  */
-export async function* mirrorEvents(
-  store: Pick<KeyStore, "watch">,
+export async function* mirrorEvents<Step = WatchedRevision>(
+  store: { watch(selection: WatchSelection, options: WatchOptions): AsyncIterable<Step> },
   selection: WatchSelection,
   signal: AbortSignal | undefined,
   pin = new HistoryPin(),
-): MirrorSteps {
+): AsyncGenerator<Step | "reload", void, void> {
   for (let isReload = false; ; isReload = true) {
     try {
       pin.id = null; // each load may find another history
