@@ -21,8 +21,8 @@ import {
 import type { Access } from "./access/access.ts";
 import { auditDenial, auditRequest } from "./access/audit.ts";
 import { anonymousCaller } from "./access/caller.ts";
-import { reusedError } from "./errors.ts";
-import { spaceOf } from "./group.ts";
+import { notCaughtUpError, reusedError } from "./errors.ts";
+import { groupZero, spaceOf } from "./group.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "./limits.ts";
 import { failed, type OnOutcome, type ServiceOutcome, type ServiceRequest } from "./request.ts";
 import { bindRequestIds, type BoundRequest, checkReceipts } from "./request_ids.ts";
@@ -62,7 +62,18 @@ export class Pipeline {
     const attempt = { request, deadline, done, isRefreshed: false };
     const invalid = this.validator.check(request);
     if (invalid === null) this.authorizeAndRoute(attempt);
+    else if (invalid.code === "UPGRADE_NEEDED" && request.isRaw === true) this.validateAgain(attempt).catch(report);
     else done(failed(validationError(invalid)));
+  }
+
+  /** An apply that the level rejects is repeated without its types, so a node that lags must not report its old level. */
+  private async validateAgain(attempt: Attempt): Promise<void> {
+    const { request, done } = attempt;
+    const { node, access } = this.options;
+    const isCurrent = await access.catchUp();
+    const invalid = this.validator.check(request);
+    if (invalid === null) return this.authorizeAndRoute(attempt);
+    done(failed(isCurrent ? validationError(invalid) : notCaughtUpError(request.kind, { node, group: groupZero }, 0)));
   }
 
   /** Whether `request` is valid and permitted. It may then be merged with others, and must end in {@link complete}. */

@@ -48,6 +48,8 @@ export const largeTxnLimits = {
   partsMax: 32_000,
   /** The encoded transaction. */
   bytesMax: commandHardLimits.valueBytesMax,
+  /** The types and the deployment of a transaction may take this much more. */
+  recordBytesMax: 384 * 1024,
   /** The keys that an apply or a revert writes in one revision. The other parts are left for comparisons. */
   keysMax: 10_000,
 } as const;

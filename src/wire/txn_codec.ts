@@ -115,14 +115,26 @@ export function encodeLargeTxn(txn: Txn): Uint8Array {
   throwIfInvalid(validateCount("comparisons and operations", parts, largeTxnLimits.partsMax));
   const writer = new ByteWriter();
   writeTxn(writer, txn, largeTxnLimits.partsMax);
-  throwIfInvalid(validateCount("bytes", writer.length, largeTxnLimits.bytesMax));
+  const allowance = Math.min(recordBytesOf(txn.then), largeTxnLimits.recordBytesMax);
+  throwIfInvalid(validateCount("bytes", writer.length, largeTxnLimits.bytesMax + allowance));
   return writer.peek();
 }
 
+/** The records of a branch have their own limits, and do not count. */
 function operationCount(branch: Uint8Array): number {
   let count = 0;
-  for (const operation = new CommandCursor(branch); operation.next();) count++;
+  for (const operation = new CommandCursor(branch); operation.next() && !isRecord(operation);) count++;
   return count;
+}
+
+function recordBytesOf(branch: Uint8Array): number {
+  let start = 0;
+  for (const operation = new CommandCursor(branch); operation.next() && !isRecord(operation);) start = operation.end;
+  return branch.length - start;
+}
+
+function isRecord({ kind }: CommandCursor): boolean {
+  return kind === "types" || kind === "deployment";
 }
 
 /** Appends the number of comparisons or of results. */

@@ -2,29 +2,41 @@
  * Makes a prefix equal to the wanted keys in one revision: reads a plan, and sends it as one conditional transaction. If
  * another client writes in between, the transaction changes nothing, and the apply starts again.
  *
+ * The transaction also records the types of the values, and that its revision is a deployment of the prefix.
+ *
  * A request id stands for the whole apply. Each attempt uses the next id of a sequence that follows from the first, so a
  * repeated apply meets the stored result of each earlier attempt, whatever its own plan is.
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { nullIfFailed, ProaError } from "../../lib/errors.ts";
+import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
 import { displayKey } from "../../lib/key_text.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
-import { fingerprintOf, keyText, type RequestId } from "../../wire/mod.ts";
+import { fingerprintOf, keyText, keyTypeBody, type RequestId, type StoredDeployment } from "../../wire/mod.ts";
 import { asDeployment, runAnnotated } from "../annotations.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
 import { txnOperation } from "../keys/txn.ts";
+import { readDeployments } from "../keys/types.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { followingId } from "../repeats.ts";
 import { backoffMs } from "../retry.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { type Conflict, conflictsIn, type HistoryReader } from "./conflicts.ts";
 import { adoptableIn, hotfixesIn } from "./hotfixes.ts";
-import { type Plan, planApply, type PlannedKey, type WantedKeys } from "./plan.ts";
+import { type Plan, planApply, type PlannedKey, rewritableIn, type WantedKeys } from "./plan.ts";
+import { neighboursOf } from "./records.ts";
 import { hotfixRefusal, type Refusal, shrinkRefusalOf, unwritableRefusal } from "./refusals.ts";
-import { applyOperation, emptyTxn, type PlannedTxn, transactionOf, type TxnSummary } from "./transaction.ts";
+import {
+  type Additions,
+  applyOperation,
+  emptyTxn,
+  type PlannedTxn,
+  transactionOf,
+  type TxnSummary,
+} from "./transaction.ts";
 
 export interface ApplyPorts {
   readonly store: HistoryReader & OperationRunner;
@@ -42,6 +54,10 @@ export interface ApplyRequest extends WantedKeys {
   readonly failOnHotfix?: boolean | undefined;
   /** Leaves the unchanged keys alone, so that the hotfixes among them remain hotfixes. */
   readonly noAdopt?: boolean | undefined;
+  /** The revision takes no number among the deployments of the prefix. */
+  readonly noDeployment?: boolean | undefined;
+  /** The number of the deployment that the wanted keys are. The revision is then a rollback, even if no key differs. */
+  readonly restores?: number | undefined;
   /** Accepts a plan that deletes most keys. */
   readonly allowShrink?: boolean | undefined;
   /** A check of the caller, which precedes the other checks. */
@@ -57,11 +73,13 @@ export interface ReviewedPlan {
   readonly adopted: readonly PlannedKey[];
   /** The number of further keys to adopt, which do not fit into the revision. */
   readonly unadoptedCount?: number;
+  /** The number of unchanged keys and nulls whose types do not fit into the revision. */
+  readonly unrecordedCount?: number;
 }
 
 export type ApplyOutcome =
   /** `revision` has the changes of the plan. Without changes, and in a dry run, it is the revision of the plan. */
-  | ({ readonly kind: "done"; readonly revision: number } & ReviewedPlan)
+  | ({ readonly kind: "done"; readonly revision: number; readonly deployment?: number } & ReviewedPlan)
   /** Nothing was written. `revision` is the revision of the plan. */
   | ({ readonly kind: "refused"; readonly revision: number; readonly refusal: Refusal } & ReviewedPlan)
   /** The keys were applied at `revision`, but the state before that revision can no longer be read. */
@@ -81,12 +99,18 @@ export async function applyKeys(ports: ApplyPorts, request: ApplyRequest, limits
   });
   let id = request.requestId;
   for (let attempt = 1; ; attempt++) {
-    const next = await prepare(store, request, options);
-    // A repeated request that has nothing to write still asks for the result of its id.
-    const mustSend = !request.dryRun && (next.kind === "write" || id !== null);
-    const result = mustSend ? await send(store, next, { request, id, options }) : null;
+    const { next, result } = await sendPermitted(store, await prepare(store, request, options), {
+      request,
+      id,
+      options,
+    });
     if (result?.succeeded !== false) {
-      if (result !== null && result.changed > 0) return describe(store, request, next, { result, options });
+      if (result !== null && result.changed > 0) {
+        const outcome = await describe(store, request, next, { result, options });
+        return outcome.kind === "done"
+          ? { ...outcome, ...(await numberAt(store, request, { result, options })) }
+          : outcome;
+      }
       if (next.kind === "failed") throw next.error;
       if (next.kind === "refused" && !request.dryRun) await requireWritePermission(store, next.plan, options);
       if (next.kind === "conflict" || next.kind === "refused") return next;
@@ -101,10 +125,20 @@ export async function applyKeys(ports: ApplyPorts, request: ApplyRequest, limits
 }
 
 type Prepared =
-  | ({ readonly kind: "write" } & ReviewedPlan & PlannedTxn)
+  /** `reduced` is the write to send after `error` has rejected this one; null if the error has another cause than the records. */
+  | ({ readonly kind: "write"; reduced(error: ProaError): Prepared | null } & ReviewedPlan & PlannedTxn)
   | ({ readonly kind: "unchanged" } & ReviewedPlan)
   | { readonly kind: "failed"; readonly error: ProaError }
   | (ApplyOutcome & { readonly kind: "conflict" | "refused" });
+
+/** `required` leaves out the deployment, and the records that a later apply can add. */
+type RecordScope = "all" | "required" | "none";
+
+interface Sending {
+  readonly request: ApplyRequest;
+  readonly id: RequestId | null;
+  readonly options: CallOptions;
+}
 
 interface Sent {
   readonly result: TxnSummary;
@@ -120,16 +154,86 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
     const conflicts = await conflictsIn(store, request, { after, until, options });
     if (conflicts.length > 0) return { kind: "conflict", revision: until, conflicts };
     const hotfixes = await hotfixesIn(store, plan, options);
-    const adoptable = request.noAdopt === true ? [] : await adoptableIn(store, { plan, wanted: request }, options);
     const refusal = refusalOf(request, { plan, hotfixes });
     if (refusal !== null) return { kind: "refused", refusal, revision: until, plan, hotfixes, adopted: [] };
-    const txn = plan.changes.length + adoptable.length === 0 ? emptyTxn : transactionOf(plan, adoptable);
-    const unadoptedCount = adoptable.length - txn.adopted.length;
-    return { kind: txn.then.length === 0 ? "unchanged" : "write", plan, hotfixes, unadoptedCount, ...txn };
+    const unchanged = rewritableIn(plan, request);
+    const needsAdoptable = request.noAdopt !== true || plan.nullChanges.length > 0 || request.restores !== undefined;
+    const [undeployed, deployments] = await Promise.all([
+      needsAdoptable ? adoptableIn(store, { revision: until, unchanged }, options) : [],
+      deploymentsOf(store, request, options),
+    ]);
+    const state = { plan, unchanged, undeployed, isDeployed: deployments.length > 0 };
+    const preparedFor = (scope: RecordScope): Prepared => {
+      const additions = additionsOf(request, state, scope);
+      const txn = transactionOf(plan, additions);
+      const reviewed = { plan, hotfixes, unadoptedCount: additions.adoptable.length - txn.adopted.length, ...txn };
+      if (txn.then.length === 0) return { kind: "unchanged", ...reviewed };
+      const reduced = (error: ProaError): Prepared | null => {
+        if (error.code === "FORBIDDEN")
+          return scope === "all" && request.restores === undefined ? preparedFor("required") : null;
+        // Compatibility (0.7.0): its nodes do not know the operations, and a cluster with such a node is below their level.
+        const isBelowLevel = error.code === "UPGRADE_NEEDED" || error.code === "INVALID_REQUEST";
+        return isBelowLevel && scope !== "none" && !plan.isRecorded && !state.isDeployed ? preparedFor("none") : null;
+      };
+      return { kind: "write", reduced, ...reviewed };
+    };
+    return preparedFor("all");
   } catch (error) {
     if (error instanceof ProaError && ["TOO_LARGE", "COMPACTED"].includes(error.code)) return { kind: "failed", error };
     throw error;
   }
+}
+
+interface PrefixState {
+  readonly plan: Plan;
+  /** The unchanged keys with their puts, and those of them that no deployment has written. */
+  readonly unchanged: readonly PlannedKey[];
+  readonly undeployed: readonly PlannedKey[];
+  /** Whether the prefix has a numbered deployment. */
+  readonly isDeployed: boolean;
+}
+
+function additionsOf(request: ApplyRequest, state: PrefixState, scope: RecordScope): Additions {
+  const { prefix, restores, noAdopt = false, noDeployment = false } = request;
+  const { plan, undeployed } = state;
+  const adoptable = noAdopt ? [] : undeployed;
+  if (scope === "none") return { adoptable, carriers: [], records: [], deployment: null };
+  const written = [...plan.changes, ...adoptable];
+  const writtenKeys = new Set(scope === "all" ? [] : written.map(({ key }) => keyText(key)));
+  const records = plan.records.filter(
+    ({ key, isRequired }) => scope === "all" || isRequired || writtenKeys.has(keyText(key)),
+  );
+  const deployment = scope === "all" && !noDeployment ? { prefix, restores: restores ?? 0 } : null;
+  // The write of a hotfix would adopt it.
+  const spared = new Set(noAdopt ? undeployed : []);
+  const unchanged = state.unchanged.filter((planned) => !spared.has(planned));
+  const carriers = neighboursOf(plan.nullChanges, { written, unchanged });
+  const isNew = records.length > 0;
+  const needsRevision = plan.nullChanges.length > 0 || restores !== undefined || (isNew && !noAdopt);
+  const isEmpty = written.length + carriers.length === 0;
+  const any = (unchanged.length > 0 ? unchanged : state.unchanged).slice(0, 1);
+  return { adoptable, carriers: needsRevision && isEmpty ? any : carriers, records, deployment };
+}
+
+/** The kept deployments of exactly this prefix. */
+async function deploymentsOf(
+  store: OperationRunner,
+  { prefix }: ApplyRequest,
+  options: CallOptions,
+): Promise<readonly StoredDeployment[]> {
+  const prefixes = await readDeployments(store, { start: prefix, end: prefixEnd(prefix) }, options);
+  return prefixes.find((one) => compareBytes(one.prefix, prefix) === 0)?.deployments ?? [];
+}
+
+/** The apply has taken effect, so a failed read only leaves out the number. */
+async function numberAt(
+  store: OperationRunner,
+  request: ApplyRequest,
+  { result, options }: Sent,
+): Promise<{ readonly deployment?: number }> {
+  const deployments = await deploymentsOf(store, request, options).catch(nullIfFailed);
+  const own = deployments?.find(({ revision }) => revision === result.revision);
+  return own === undefined ? {} : { deployment: own.number };
 }
 
 /** The hotfixes come last, because their hint accepts the whole plan. */
@@ -143,10 +247,30 @@ function refusalOf(request: ApplyRequest, { plan, hotfixes }: Pick<ReviewedPlan,
   );
 }
 
+/**
+ * A cluster below the feature level rejects all records, and a user who may write only some keys of the prefix may not
+ * record the others. The write is then sent again without them. A rejected write has not used its request id.
+ */
+async function sendPermitted(
+  store: OperationRunner,
+  next: Prepared,
+  sending: Sending,
+): Promise<{ readonly next: Prepared; readonly result: TxnSummary | null }> {
+  // A repeated request that has nothing to write still asks for the result of its id.
+  if (sending.request.dryRun || (next.kind !== "write" && sending.id === null)) return { next, result: null };
+  try {
+    return { next, result: await send(store, next, sending) };
+  } catch (error) {
+    const reduced = next.kind === "write" && error instanceof NotAppliedError ? next.reduced(error) : null;
+    if (reduced === null) throw error;
+    return sendPermitted(store, reduced, sending);
+  }
+}
+
 async function send(
   store: OperationRunner,
   prepared: Prepared,
-  { request, id, options }: { readonly request: ApplyRequest; readonly id: RequestId | null } & Pick<Sent, "options">,
+  { request, id, options }: Sending,
 ): Promise<TxnSummary> {
   const once = { id, fingerprint: fingerprintOfRequest(request) };
   if (prepared.kind !== "write") return store.run(applyOperation(emptyTxn, once), options);
@@ -165,14 +289,16 @@ async function requireWritePermission(store: OperationRunner, { changes }: Plan,
 }
 
 /** Identifies what the caller asked for, because the transaction of a repeated request differs from the first. */
-function fingerprintOfRequest({ prefix, puts, ifRevision }: ApplyRequest): number {
+function fingerprintOfRequest({ prefix, puts, nulls = [], ifRevision }: ApplyRequest): number {
   const writer = new ByteWriter();
   writer.u53(ifRevision ?? 0);
   writer.u32(crc32(prefix));
-  for (const { key, value } of puts) {
+  for (const { key, value, type } of puts) {
     writer.u32(crc32(key));
     writer.u32(crc32(value));
+    if (type !== undefined) keyTypeBody.write(writer, type);
   }
+  for (const { key } of nulls) writer.u32(crc32(key));
   return fingerprintOf(writer.peek());
 }
 
@@ -197,8 +323,9 @@ async function describe(
   throw outcomeError(new ProaError("PRECONDITION_FAILED", message, { hint: "apply again", applied: "yes", revision }));
 }
 
-function doneAt(revision: number, { plan, hotfixes, adopted, unadoptedCount = 0 }: ReviewedPlan): ApplyOutcome {
-  return { kind: "done", revision, plan, hotfixes, adopted, unadoptedCount };
+function doneAt(revision: number, reviewed: ReviewedPlan): ApplyOutcome {
+  const { plan, hotfixes, adopted, unadoptedCount = 0, unrecordedCount = 0 } = reviewed;
+  return { kind: "done", revision, plan, hotfixes, adopted, unadoptedCount, unrecordedCount };
 }
 
 function futurePlanError(planned: number, revision: number): NotAppliedError {

@@ -2,19 +2,19 @@
  * Finds the hotfixes among the keys of a plan. An apply marks its revision as a deployment, so a key whose last write lacks
  * that mark was changed outside of a deployment. The mark lasts as long as the version, whatever the history retains.
  */
-import { keyText } from "../../wire/mod.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { deployedRevisions, type LastWriteOptions, withHotfix } from "../last_write.ts";
 import type { Conflict } from "./conflicts.ts";
-import { managedKeysOf, type Plan, type PlannedKey, type WantedKeys } from "./plan.ts";
+import { managedKeysOf, type Plan, type PlannedKey } from "./plan.ts";
 
-/** The hotfixes that the changes of `plan` would take back, in key order. */
+/** The hotfixes that the changes of `plan` would take back, in key order. A change of the type alone keeps the value. */
 export async function hotfixesIn(
   store: OperationRunner,
   plan: Plan,
   options: LastWriteOptions,
 ): Promise<readonly Conflict<Uint8Array>[]> {
-  const found = await withHotfix(store, plan.changes, { revision: plan.revision, keys: managedKeysOf(plan) }, options);
+  const changes = plan.changes.filter(({ retypedFrom }) => retypedFrom === undefined);
+  const found = await withHotfix(store, changes, { revision: plan.revision, keys: managedKeysOf(plan) }, options);
   return found.map(({ item: { key }, write: { isDelete, modRevision, author, second, annotation } }) => ({
     key,
     kind: isDelete ? "delete" : "put",
@@ -26,20 +26,14 @@ export async function hotfixesIn(
 }
 
 /**
- * The keys that have the value of the input from a write outside of a deployment, each with the put that writes the value
- * again. Without that put, such a key would count as a hotfix when a later deployment changes it.
+ * Those of the `unchanged` keys that have their value from a write outside of a deployment. Unless it is written again, such a
+ * key counts as a hotfix when a later deployment changes it.
  */
 export async function adoptableIn(
   store: OperationRunner,
-  { plan, wanted }: { readonly plan: Plan; readonly wanted: WantedKeys },
+  { revision, unchanged }: { readonly revision: number; readonly unchanged: readonly PlannedKey[] },
   options: CallOptions,
 ): Promise<readonly PlannedKey[]> {
-  // Under a condition, a key can be unchanged although it has another value.
-  const puts = new Map(wanted.puts.flatMap((put) => (put.ifRevision === null ? [[keyText(put.key), put]] : [])));
-  const unchanged = plan.keys.flatMap((planned) => {
-    const put = planned.fate === "unchanged" ? puts.get(keyText(planned.key)) : undefined;
-    return put === undefined ? [] : { ...planned, put };
-  });
-  const deployed = await deployedRevisions(store, { revision: plan.revision, keys: unchanged }, options);
+  const deployed = await deployedRevisions(store, { revision, keys: unchanged }, options);
   return unchanged.filter(({ modRevision }) => !deployed.has(modRevision));
 }

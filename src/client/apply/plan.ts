@@ -5,15 +5,17 @@ import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
 import { pageKeysMax, pagesOf } from "../../lib/pages.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import type { KeyType } from "../../lib/value_types.ts";
-import { type KeyRange, keyBytes, largeTxnLimits } from "../../wire/mod.ts";
-import type { CallOptions, RangeOptions } from "../calls.ts";
+import { type KeyRange, keyBytes, keyText, largeTxnLimits, typeChangesMax } from "../../wire/mod.ts";
+import type { CallOptions, OperationRunner, RangeOptions } from "../calls.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import type { RangePage } from "../keys/operations.ts";
 import type { Selection } from "../keys/selection.ts";
+import { readTypes } from "../keys/types.ts";
 import { lockPrefix } from "../leases/lock_entries.ts";
 import { isProtected } from "../leases/protected_keys.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { type KeyDecision, type KeyFate, Planner, type WantedPut, type WantedPuts } from "./planner.ts";
+import { type NullChange, type PlannedRecord, RecordPlanner } from "./records.ts";
 
 export type { KeyFate, WantedPut } from "./planner.ts";
 
@@ -30,8 +32,10 @@ export interface PlannedKey {
   /** Of the stored key; 0 if there is none. */
   readonly modRevision: number;
   readonly storedBytes: number;
-  /** Null unless the key is wanted with a value that it does not have. */
+  /** Null unless the key is wanted with a value or a type that it does not have. */
   readonly put: WantedPut | null;
+  /** The stored type, if only the type of the key changes. */
+  readonly retypedFrom?: KeyType;
 }
 
 export interface Plan {
@@ -44,6 +48,11 @@ export interface Plan {
   /** Those of them that are added, changed or deleted. */
   readonly changes: readonly PlannedKey[];
   readonly skipped: readonly SkippedKey[];
+  /** The other changes of the configuration, in order. */
+  readonly nullChanges: readonly NullChange[];
+  readonly records: readonly PlannedRecord[];
+  /** Whether the prefix has any record. */
+  readonly isRecorded: boolean;
 }
 
 /** A key that does not get its wanted value, or has it only until its lease ends. `if_absent` and `if_rev` are the conditions of its put. */
@@ -58,15 +67,18 @@ export interface RangeReader {
 
 const locks = { start: keyBytes(lockPrefix), end: keyBytes(lockPrefix.replace(/\/$/, "0")) };
 
+const nullChangesMax = typeChangesMax - largeTxnLimits.keysMax;
+
 /** `revision` is null for the current one. Rejects with TOO_LARGE as soon as too many keys differ. */
 export async function planApply(
-  store: RangeReader,
+  store: RangeReader & OperationRunner,
   wanted: WantedKeys,
   { revision, options }: { readonly revision: number | null; readonly options: CallOptions },
 ): Promise<Plan> {
   assertPlannable(wanted);
   const ranges = rangesOf(wanted.prefix);
   const planner = new Planner("apply", wanted);
+  let recorder: RecordPlanner | undefined;
   const keys: PlannedKey[] = [];
   const skipped: SkippedKey[] = [];
   let changeCount = 0;
@@ -74,8 +86,10 @@ export async function planApply(
     const { key, fate, stored, put, failedCondition } = decision;
     if (failedCondition !== null) skipped.push({ key, reason: failedCondition });
     if (fate === "skipped" && put !== null) skipped.push({ key, reason: stored === null ? "lock" : "lease" });
-    if (stored !== null || fate === "added") keys.push(plannedKeyOf(decision));
-    if (isChange(decision) && ++changeCount > largeTxnLimits.keysMax)
+    const retypedFrom = recorder?.decide(decision) ?? null;
+    const planned = plannedKeyOf(decision, retypedFrom);
+    if (stored !== null || fate === "added") keys.push(planned);
+    if (isChange(planned) && ++changeCount > largeTxnLimits.keysMax)
       throw tooLargeError(`more than ${largeTxnLimits.keysMax} keys differ`);
   };
   // An empty range still gives the revision.
@@ -86,13 +100,19 @@ export async function planApply(
     });
     for await (const page of pages) {
       revision ??= page.revision;
+      recorder ??= new RecordPlanner(await typesOf(store, ranges, { revision, options }), wanted);
       for (const item of page.items) add(planner.decideStored(item));
     }
   }
-  assert(revision !== null, "no page has given the revision of the plan");
+  assert(revision !== null && recorder !== undefined, "no page has given the revision of the plan");
   for (const decision of planner.decideMissing()) add(decision);
   keys.sort((a, b) => compareBytes(a.key, b.key));
-  const plan = { revision, ranges, keys, changes: keys.filter(isChange), skipped };
+  // Only the write of a key can record a null.
+  const hasKey = keys.some(isChange) || rewritableIn({ keys }, wanted).length > 0;
+  const { records, nullChanges } = hasKey ? recorder.finish() : { records: [], nullChanges: [] };
+  if (nullChanges.length > nullChangesMax) throw tooLargeError(`more than ${nullChangesMax} nulls differ`);
+  const changes = keys.filter(isChange);
+  const plan = { revision, ranges, keys, changes, skipped, nullChanges, records, isRecorded: recorder.isRecorded };
   assertConsistent(plan);
   return plan;
 }
@@ -100,6 +120,16 @@ export async function planApply(
 /** The stored keys that an input can change or delete. */
 export function managedKeysOf({ keys }: Plan): readonly PlannedKey[] {
   return keys.filter(({ fate }) => fate === "changed" || fate === "unchanged" || fate === "deleted");
+}
+
+/** The unchanged keys, each with the put that writes its value again. */
+export function rewritableIn({ keys }: Pick<Plan, "keys">, wanted: WantedKeys): readonly PlannedKey[] {
+  // Under a condition, a key can be unchanged although it has another value.
+  const puts = new Map(wanted.puts.flatMap((put) => (put.ifRevision === null ? [[keyText(put.key), put]] : [])));
+  return keys.flatMap((planned) => {
+    const put = planned.fate === "unchanged" ? puts.get(keyText(planned.key)) : undefined;
+    return put === undefined ? [] : { ...planned, put };
+  });
 }
 
 /** Whether an apply writes or deletes such a key. */
@@ -131,15 +161,25 @@ function rangesOf(prefix: Uint8Array): readonly KeyRange[] {
   ];
 }
 
+async function typesOf(
+  store: OperationRunner,
+  ranges: readonly KeyRange[],
+  { revision, options }: { readonly revision: number; readonly options: CallOptions },
+): Promise<ReadonlyMap<string, KeyType>> {
+  const parts = await Promise.all(ranges.map((range) => readTypes(store, range, { revision }, options)));
+  return new Map(parts.flatMap(({ types }) => [...(types ?? [])]));
+}
+
 /** Drops the stored value, so that a plan does not hold the whole prefix in memory. */
-function plannedKeyOf({ key, fate, stored, put, differs }: KeyDecision): PlannedKey {
-  return {
+function plannedKeyOf({ key, fate, stored, put, differs }: KeyDecision, retypedFrom: KeyType | null): PlannedKey {
+  const planned = {
     key,
     fate,
     modRevision: stored?.modRevision ?? 0,
     storedBytes: stored?.value.length ?? 0,
     put: differs ? put : null,
   };
+  return retypedFrom === null ? planned : { ...planned, fate: "changed", put, retypedFrom };
 }
 
 function isChange({ fate }: Pick<PlannedKey, "fate">): boolean {

@@ -5,6 +5,7 @@
  *     no key was deleted    each key of the plan is compared by itself, because a range cannot show that a key is missing
  *     leased keys only      where the plan found leased keys, they may come and go, but every key has a lease
  *
+ * They cover the types too, because a change of a type or a null writes its key, or a key beside it (records.ts).
  * They compare states, so they miss a key that is created and deleted again after the plan. The plan is then still right.
  */
 import { assert } from "../../lib/assert.ts";
@@ -13,27 +14,44 @@ import { CorruptError } from "../../lib/errors.ts";
 import { compareBytes, successor } from "../../lib/key_order.ts";
 import {
   type Comparison,
+  type DeploymentOperation,
   encodeLargeTxn,
   hasSucceeded,
   type KeyRange,
   largeTxnLimits,
   readResult,
+  typeChangesMax,
   writeDelete,
+  writeDeployment,
   writePut,
+  writeTypeChanges,
 } from "../../wire/mod.ts";
-import { revertBytesOf } from "../keys/revert.ts";
+import { recordBytesOf, revertBytesOf } from "../keys/revert.ts";
 import type { Operation, Repeatable } from "../operation.ts";
 import { frameBytesMax } from "../rpc/frame.ts";
 import { type Plan, type PlannedKey, tooLargeError } from "./plan.ts";
+import type { PlannedRecord } from "./records.ts";
 
 export interface PlannedTxn {
   readonly compare: readonly Comparison[];
-  /** The encoded puts and deletes. */
+  /** The encoded puts, deletes and records. */
   readonly then: Uint8Array;
   /** The unchanged keys that it writes again. */
   readonly adopted: readonly PlannedKey[];
+  /** The number of stored keys and nulls whose first record does not fit. */
+  readonly unrecordedCount: number;
   /** False if the transaction has no room to compare each unchanged key, so it can miss the delete of such a key. */
   readonly isComplete: boolean;
+}
+
+/** What a transaction writes beside the changes of its plan. */
+export interface Additions {
+  /** Unchanged keys. It writes as many of them as fit. */
+  readonly adoptable: readonly PlannedKey[];
+  /** Unchanged keys that it writes for the sake of the records, as far as they fit. The first always fits if nothing else is written. */
+  readonly carriers: readonly PlannedKey[];
+  readonly records: readonly PlannedRecord[];
+  readonly deployment: DeploymentOperation | null;
 }
 
 export interface TxnSummary {
@@ -50,14 +68,22 @@ const adoptingBytesMax = 3.5 * 1024 * 1024;
 const noOperations = new Uint8Array(0);
 
 /** Changes nothing, and fetches the stored result of its request id if there is one. */
-export const emptyTxn: PlannedTxn = { compare: [], then: noOperations, adopted: [], isComplete: true };
+export const emptyTxn: PlannedTxn = {
+  compare: [],
+  then: noOperations,
+  adopted: [],
+  unrecordedCount: 0,
+  isComplete: true,
+};
 
-/** Throws TOO_LARGE if the changes do not fit into one request. It also writes as many of `adoptable` as fit. */
-export function transactionOf({ revision, ranges, keys, changes }: Plan, adoptable: readonly PlannedKey[]): PlannedTxn {
-  const { bytesMax, partsMax, keysMax } = largeTxnLimits;
+/** Throws TOO_LARGE if the changes and their records do not fit into one request. */
+export function transactionOf({ revision, ranges, keys, changes }: Plan, additions: Additions): PlannedTxn {
+  const { adoptable, carriers, deployment } = additions;
+  if (changes.length + adoptable.length + carriers.length === 0) return emptyTxn;
+  const { bytesMax, partsMax, keysMax, recordBytesMax } = largeTxnLimits;
   const compare: Comparison[] = [];
   const then = new ByteWriter();
-  const adopted: PlannedKey[] = [];
+  const rewritten = new Set<Uint8Array>();
   let comparedBytes = overheadBytes;
   const add = (comparison: Comparison): void => {
     compare.push(comparison);
@@ -77,26 +103,47 @@ export function transactionOf({ revision, ranges, keys, changes }: Plan, adoptab
   }
   if (compare.length + changes.length > partsMax)
     throw tooLargeError("keys with a lease divide the prefix into too many parts");
+  const records = additions.records.filter(({ isRequired }) => isRequired);
+  let recordBytes = records.reduce(
+    (sum, one) => sum + recordBytesOf(one),
+    overheadBytes + (deployment?.prefix.length ?? 0),
+  );
+  const usedBytes = (): number => comparedBytes + then.length + Math.max(0, recordBytes - recordBytesMax);
+  if (recordBytes > recordBytesMax && usedBytes() > bytesMax)
+    throw tooLargeError(`the changes and their types exceed the limit of ${bytesMax / 2 ** 20} MiB`);
   const hasRoomFor = (parts: number, added: number): boolean =>
-    compare.length + changes.length + adopted.length + parts <= partsMax &&
-    comparedBytes + then.length + parts * overheadBytes + added <= bytesMax;
-  for (const planned of adoptable) {
+    compare.length + changes.length + rewritten.size + parts <= partsMax &&
+    usedBytes() + parts * overheadBytes + added <= bytesMax;
+  for (const planned of [...carriers, ...adoptable]) {
     const { key, put } = planned;
     assert(put !== null, "a key is adopted without its value");
-    if (changes.length + adopted.length === keysMax || !hasRoomFor(2, 2 * key.length + put.value.length)) continue;
+    if (rewritten.has(key)) continue;
+    if (changes.length + rewritten.size === keysMax || !hasRoomFor(2, 2 * key.length + put.value.length)) continue;
     if (then.length > 0 && then.length + key.length + put.value.length > adoptingBytesMax) continue;
     add(comparisonOf(planned));
     writePut(then, { key, value: put.value, ifRevision: null });
-    adopted.push(planned);
+    rewritten.add(key);
   }
-  const txn = { compare, then: then.peek(), adopted };
-  const compared = new Set(adopted.map(({ key }) => key));
+  let unrecordedCount = 0;
+  for (const record of additions.records) {
+    if (record.isRequired) continue;
+    const size = recordBytesOf(record);
+    if (records.length < typeChangesMax && (recordBytes + size <= recordBytesMax || hasRoomFor(0, size))) {
+      records.push(record);
+      recordBytes += size;
+    } else if (record.type !== null) unrecordedCount++;
+  }
+  let isComplete = true;
   for (const planned of keys) {
-    if ((planned.fate !== "unchanged" && planned.fate !== "skipped") || compared.has(planned.key)) continue;
-    if (!hasRoomFor(1, planned.key.length)) return { ...txn, isComplete: false };
-    add(comparisonOf(planned));
+    if ((planned.fate !== "unchanged" && planned.fate !== "skipped") || rewritten.has(planned.key)) continue;
+    isComplete &&= hasRoomFor(1, planned.key.length);
+    if (isComplete) add(comparisonOf(planned));
   }
-  return { ...txn, isComplete: true };
+  if (then.length === 0) return emptyTxn;
+  if (records.length > 0) writeTypeChanges(then, records);
+  if (deployment !== null) writeDeployment(then, deployment);
+  const adopted = adoptable.filter(({ key }) => rewritten.has(key));
+  return { compare, then: then.peek(), adopted, unrecordedCount, isComplete };
 }
 
 /** The result may be that of another transaction under the same id, so its operations are not read. */

@@ -14,6 +14,7 @@ import {
   type ApplyConflict,
   type ApplyOptions,
   type ApplyResult,
+  asText,
   type HotfixOptions,
   membersOf,
 } from "../apply/from_object.ts";
@@ -162,7 +163,7 @@ export class View<Output, Input = Output> {
       const encoded = this.codec.encode(bytesOf(this.full(key)), value as Input);
       texts.set(key, (await unlessAborted(encoded, options.signal)).text);
     }
-    return this.client.store.apply(this.base, texts, options);
+    return this.client.store.apply(this.base, texts, { ...options, [asText]: true });
   }
 
   /** Adds to a counter as `client.incr` does. The view's schema validates the sum before it is written. */
