@@ -67,7 +67,7 @@ async function readText(text: string, form: DocumentFormat, options: DocumentOpt
     }
     case "json": {
       const strict = parseStrict(text, 1) ?? (await parseWithComments(text, 1));
-      return runInterruptibly(() => readNestedJson(strict.text, 1));
+      return runInterruptibly(() => readNestedJson(strict, 1));
     }
   }
 }

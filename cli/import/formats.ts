@@ -1,5 +1,6 @@
 /** The formats of an import, and what the reader of each provides. */
 import type { Gap, Pair } from "./pair.ts";
+import type { KeyType } from "../../src/lib/value_types.ts";
 
 export type DocumentFormat = "yaml" | "toml" | "ini" | "properties" | "json";
 export type JsonFormat = "proa" | "etcd" | "consul" | "json";
@@ -17,8 +18,8 @@ export interface Source {
   readonly nulls?: readonly string[];
   /** Those of `nulls` that are not written as a null, but have no value at all. */
   readonly blanks?: readonly string[] | undefined;
-  /** See `Layer.paths`. Complete after all pairs were read. */
-  readonly paths?: ReadonlyMap<string, string> | undefined;
+  /** The types of those of `nulls` that are members of a YAML or JSON document. */
+  readonly nullTypes?: ReadonlyMap<string, KeyType> | undefined;
   /** The files and subdirectories of a directory that are not read. */
   readonly skippedFiles?: readonly string[];
   /** The prefix that a proa export was limited to. Known once the first pairs have been read. */

@@ -3,9 +3,8 @@
  * keys.
  */
 import { ExportFrame } from "./export_frame.ts";
-import { parseStrict, parseWithComments, readNestedJson, readTextOfJson } from "./json_text.ts";
+import { parseStrict, parseWithComments, readNestedJson, parseKeepingDigits } from "./json_text.ts";
 import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
-import { LeaseMarks } from "./lease_marks.ts";
 import { splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, leasedPair, pairOf, type Gap, type Pair } from "./pair.ts";
 import { holdsSettings, mayHoldSettings } from "./settings_or_record.ts";
@@ -14,7 +13,8 @@ import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, bytesOfJson, percentDecode, utf8Text } from "../../src/lib/key_text.ts";
 import { firstInvalidLine, notUtf8 } from "../../src/lib/text_encoding.ts";
 import type { JsonFormat, Source } from "./formats.ts";
-import { visitNames } from "../input/json_names.ts";
+import { valueText } from "./tree.ts";
+import type { KeyType } from "../../src/lib/value_types.ts";
 import { runInterruptibly } from "../process/stop_signals.ts";
 import { keyText } from "../../src/wire/mod.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
@@ -45,7 +45,7 @@ export class JsonSource implements Source {
   private readonly frame = new ExportFrame();
   /** The keys that were skipped because their value is null. */
   readonly nulls: string[] = [];
-  readonly paths = new Map<string, string>();
+  readonly nullTypes = new Map<string, KeyType>();
   /** Whether a nested object became a single value. */
   hasNested = false;
   private readonly pages = new DumpPages();
@@ -177,25 +177,22 @@ export class JsonSource implements Source {
     }
     this.form = "json";
     this.nulls.length = 0;
-    this.paths.clear();
+    this.nullTypes.clear();
     this.latest = { names: new Set(Object.keys(value)), pairs: this.readMembers(piece) };
     if (Object.keys(value).some((name) => name.toLowerCase() === "value"))
       this.loneNotes = [`line ${line} was read as settings, not as a record; --from json confirms that`];
     return [];
   }
 
-  private readMembers({ value, text, line }: ParsedPiece): readonly Pair[] {
-    if (this.splitsObjects && Object.values(value).some(isRecord)) {
-      const { pairs, nulls, paths = [] } = readNestedJson(text, line);
-      for (const [key, path] of paths) this.paths.set(key, path);
-      for (const name of nulls) this.nulls.push(name);
-      return pairs;
+  private readMembers(piece: ParsedPiece): readonly Pair[] {
+    const keepsObjects = !this.splitsObjects;
+    const { pairs, nullTypes = [] } = readNestedJson(piece, piece.line, { keepsObjects });
+    for (const [name, type] of nullTypes) {
+      this.nulls.push(name);
+      this.nullTypes.set(name, type);
     }
-    for (const [name, member] of Object.entries(value)) {
-      if (member === null) this.nulls.push(name);
-      this.hasNested ||= isRecord(member);
-    }
-    return memberPairs(value, text, line);
+    this.hasNested ||= keepsObjects && Object.values(piece.value).some(isRecord);
+    return pairs;
   }
 
   private readObject(piece: ParsedPiece): readonly Pair[] {
@@ -354,19 +351,8 @@ function rejectUnknownFields(value: Fields, known: readonly string[], line: numb
 function withText(value: Fields, text: string): Fields {
   const { value: content } = value;
   if (content === undefined || typeof content === "string" || content === null) return value;
-  return { ...value, value: readTextOfJson(text)["value"] };
-}
-
-/** Each name is a key. */
-function memberPairs(value: Fields, text: string, firstLine: number): readonly Pair[] {
-  const isText = Object.values(value).every((member) => typeof member === "string" || member === null);
-  const members = isText ? value : readTextOfJson(text);
-  const pairs: Pair[] = [];
-  visitNames(text, firstLine, ({ path, line }) => {
-    const [key = ""] = path;
-    if (path.length === 1 && members[key] !== null) pairs.push(pairOf({ key, value: members[key] }, line));
-  });
-  return pairs.map(new LeaseMarks().readJson(text).apply);
+  const exact = parseKeepingDigits(text);
+  return { ...value, value: valueText(isRecord(exact) ? exact["value"] : content) };
 }
 
 /** A response that announced more keys. */

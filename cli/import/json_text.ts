@@ -1,9 +1,9 @@
 /** Parses one JSON value of an import, and converts its members to text. Numbers keep their digits. */
 import { LeaseMarks } from "./lease_marks.ts";
 import { badLine } from "./pair.ts";
-import { type FlatDocument, flatten, Literal, valueText } from "./tree.ts";
+import { type FlatDocument, flatten, type FlattenOptions, Literal } from "./tree.ts";
 import { repeatedName, visitNames } from "../input/json_names.ts";
-import { readJsonText } from "../../src/lib/json.ts";
+import { isRecord, readJsonText } from "../../src/lib/json.ts";
 
 export interface ParsedJson {
   readonly value: unknown;
@@ -29,17 +29,12 @@ export async function parseWithComments(text: string, firstLine: number): Promis
   return parsed;
 }
 
-/** The members of a valid JSON object: strings unchanged, null as null, anything else as JSON. */
-export function readTextOfJson(text: string): Readonly<Record<string, string | null>> {
-  const value = parseKeepingDigits(text);
-  const members = typeof value === "object" && value !== null ? Object.entries(value) : [];
-  return Object.fromEntries(
-    members.map(([name, member]: [string, unknown]) => [name, member === null ? null : valueText(member)]),
-  );
-}
-
 /** Makes a key of each nested value of strict JSON that begins on `firstLine`. Throws USAGE and TOO_LARGE. */
-export function readNestedJson(text: string, firstLine: number): FlatDocument {
+export function readNestedJson(
+  { value, text }: ParsedJson,
+  firstLine: number,
+  options: FlattenOptions = {},
+): FlatDocument {
   const lineOf = (key: string): number => {
     let found = 0;
     visitNames(text, firstLine, ({ path, line }) => {
@@ -47,10 +42,9 @@ export function readNestedJson(text: string, firstLine: number): FlatDocument {
     });
     return found;
   };
-  const document = flatten(parseKeepingDigits(text), {
-    first: firstLine - 1 + text.slice(0, text.search(/\S/)).split("\n").length,
-    lineOf,
-  });
+  const first = firstLine - 1 + text.slice(0, text.search(/\S/)).split("\n").length;
+  const isText = isRecord(value) && Object.values(value).every((member) => typeof member === "string");
+  const document = flatten(isText ? value : parseKeepingDigits(text), { first, lineOf }, options);
   return { ...document, pairs: document.pairs.map(new LeaseMarks().readJson(text).apply) };
 }
 
@@ -60,5 +54,5 @@ export function parseKeepingDigits(text: string): unknown {
 }
 
 function keepDigits(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
-  return typeof value === "number" ? new Literal(context?.source ?? String(value)) : value;
+  return typeof value === "number" ? new Literal(context?.source ?? String(value), "number") : value;
 }

@@ -3,17 +3,17 @@ import { escapeControls } from "../output/escape.ts";
 import { putCommandOf } from "../../src/client/keys/batch_operations.ts";
 import { isProtected } from "../../src/client/leases/protected_keys.ts";
 import { type Hint, proa, ProaError } from "../../src/lib/errors.ts";
+import type { KeyType } from "../../src/lib/value_types.ts";
 import type { PutCommand } from "../../src/wire/mod.ts";
 import { quotedValue, withoutCredentials } from "../../src/lib/secrets.ts";
 
 export interface Pair {
   /** The line on which it begins, from 1; 0 if the format has no line for it. */
   readonly line: number;
-  readonly command: PutCommand;
+  /** Only YAML, JSON and TOML give a `type`. */
+  readonly command: PutCommand & { readonly type?: KeyType | undefined };
   /** What is not carried over from the source: the key's lease or flags, or the whole key, because it is a lock's or has a lease. */
   readonly dropped: "lease" | "flags" | "lock" | "leased_key" | null;
-  /** Set if the value `{}` stands for a mapping without members, which merges with the mapping of another layer. */
-  readonly isEmptyMapping?: boolean;
   /** Set if the value, or a part of its list, is empty without quotes, as an unset variable leaves it in a template. */
   readonly isBlank?: boolean;
 }

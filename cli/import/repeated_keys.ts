@@ -31,7 +31,8 @@ export class RepeatedKeys {
     for (const pair of pairs) {
       const key = keyText(pair.command.key);
       const line = this.lines.get(key);
-      if (line !== undefined && this.count++ === 0) this.first = `line ${pair.line} has the key of line ${line}`;
+      if (line !== undefined && this.count++ === 0)
+        this.first = line * pair.line === 0 ? "a key is repeated" : `line ${pair.line} has the key of line ${line}`;
       else if (line === undefined && this.lines.size < keysMax) this.lines.set(key, pair.line);
     }
   }

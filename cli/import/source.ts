@@ -90,8 +90,16 @@ async function documentSource(
   from: DocumentFormat | "sections",
   options: DocumentOptions,
 ): Promise<Source> {
-  const { form, pairs, nulls, blanks, paths, notes = [], partial = null } = await readDocument(chunks, from, options);
-  return { form, titleLines: 0, notes, nulls, blanks, paths, partial, pairs: () => [pairs] };
+  const {
+    form,
+    pairs,
+    nulls,
+    blanks,
+    nullTypes,
+    notes = [],
+    partial = null,
+  } = await readDocument(chunks, from, options);
+  return { form, titleLines: 0, notes, nulls, blanks, nullTypes, partial, pairs: () => [pairs] };
 }
 
 function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): Source {

@@ -53,14 +53,15 @@ function withInvalidDatesMarked(text: string): string {
 
 function withLiterals(value: unknown, timeText: (date: Date) => string, depth = 0): unknown {
   checkDepth(depth);
-  if (value instanceof Date) return new Literal(timeText(value));
-  if (typeof value === "bigint") return new Literal(String(value));
+  if (value instanceof Date) return new Literal(timeText(value), "text");
+  if (typeof value === "bigint") return new Literal(String(value), "number");
   if (typeof value === "number")
     return new Literal(
       String(value)
         .replace(/^-?\d+$/, "$&.0")
         .replace("Infinity", "inf")
         .toLowerCase(),
+      "number",
     );
   if (Array.isArray(value)) return value.map((element) => withLiterals(element, timeText, depth + 1));
   return isRecord(value)

@@ -1,16 +1,20 @@
 /** Turns a nested document into keys: the names on the path to each value, joined by slashes. */
 import { checkExpandedBytes } from "./expanded_size.ts";
-import { addPath } from "./layers.ts";
 import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
 import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
-import { type Members, type Nesting, visitLeaves } from "../../src/lib/flatten.ts";
+import { type Entry, type Members, type Nesting, visitLeaves } from "../../src/lib/flatten.ts";
+import { type KeyType, keyTypeOf, typedValue, type ValueType } from "../../src/lib/value_types.ts";
 
 /** The deepest nesting that is imported or exported. */
 export const depthMax = 100;
 
 /** A number, boolean or date as it was written. Converting it to a value would turn 1.10 into 1.1. */
 export class Literal {
-  constructor(readonly text: string) {}
+  constructor(
+    readonly text: string,
+    /** A number or boolean is its own type. A date, or a number on which dialects disagree, is `text`. */
+    readonly type: "number" | "boolean" | "text",
+  ) {}
 }
 
 /** Stands for a value that is left out, as an unset variable leaves it in a template. It is read as a null. */
@@ -22,8 +26,7 @@ export interface FlatDocument {
   readonly nulls: string[];
   /** See `Source.blanks`. */
   readonly blanks?: string[];
-  /** See `Layer.paths`. */
-  readonly paths?: Map<string, string>;
+  readonly nullTypes?: Map<string, KeyType>;
   /** Tells the user how ambiguous input was interpreted. */
   readonly notes?: readonly string[];
   readonly partial?: Gap | null;
@@ -37,44 +40,61 @@ export interface DocumentLines {
   lineOf(key: string): number;
 }
 
+export interface FlattenOptions {
+  /** Stores each top-level mapping as one JSON value. */
+  readonly keepsObjects?: boolean;
+}
+
 /** Mappings may be objects or Maps. Lists and empty mappings are stored as JSON. Throws USAGE and TOO_LARGE. */
-export function flatten(document: unknown, lines: DocumentLines): FlatDocument {
-  const members = document === null ? [] : membersOf(document, 0);
+export function flatten(document: unknown, lines: DocumentLines, { keepsObjects }: FlattenOptions = {}): FlatDocument {
+  const members = membersOf(document, 0);
   if (members === null) throw badLine(lines.first, "the top level must be a mapping of names to values");
+  const nesting: Nesting = {
+    prefix: "",
+    membersOf: ({ value, depth }) => (keepsObjects === true ? null : membersOf(value, depth)),
+  };
   let bytes = 0;
   visitLeaves(members, nesting, ({ key, value }) => {
     bytes += key.length + (typeof value === "string" ? value.length : 0);
     checkExpandedBytes(bytes);
   });
-  const paths = new Map<string, string>();
+  const pairs: Pair[] = [];
   const blanks: string[] = [];
-  const result: FlatDocument = { pairs: [], nulls: [], blanks, paths };
+  const nullTypes = new Map<string, KeyType>();
   const seen = new Set<string>();
   visitLeaves(members, nesting, (leaf) => {
     const { key, value } = leaf;
     if (seen.has(key)) throw badLine(lines.lineOf(key), `two entries give the key ${JSON.stringify(key)}`);
     seen.add(key);
-    addPath(paths, leaf);
+    const strings: JsonStrings = { count: 0, numbers: [] };
+    const fields =
+      value instanceof Uint8Array ? { key, value_b64: value.toBase64() } : { key, value: valueText(value, strings) };
+    const { command } = locatedPair(fields, () => lines.lineOf(key));
+    const type = keyTypeOf(typeOf(value), namesOf(leaf), strings.numbers.length > 0 ? strings.numbers : undefined);
     if (value === blank) blanks.push(key);
-    if (value === null || value === blank) result.nulls.push(key);
-    else {
-      const pair = locatedPair(leafFields(key, value), () => lines.lineOf(key));
-      if (membersOf(value, 0) !== null) result.pairs.push({ ...pair, isEmptyMapping: true });
-      else result.pairs.push(hasBlank(value, 0) ? { ...pair, isBlank: true } : pair);
-    }
+    if (type.type === "null") nullTypes.set(key, type);
+    else pairs.push({ line: 0, command: { ...command, type }, dropped: null, isBlank: hasBlank(value, 0) });
   });
-  return result;
+  return { pairs, nulls: [...nullTypes.keys()], blanks, nullTypes };
 }
 
-const nesting: Nesting = { prefix: "", membersOf: ({ value, depth }) => membersOf(value, depth) };
+function typeOf(value: unknown): ValueType {
+  if (value === null || value === blank) return "null";
+  if (value instanceof Literal) return value.type;
+  if (value instanceof Uint8Array) return "bytes";
+  if (typeof value === "object") return Array.isArray(value) ? "list" : "mapping";
+  return typeof value === "boolean" ? "boolean" : "string";
+}
+
+function namesOf(leaf: Entry): readonly string[] {
+  const names: string[] = [];
+  for (let entry: Entry | null = leaf; entry !== null; entry = entry.parent) names.push(entry.name);
+  return names.reverse();
+}
 
 function hasBlank(value: unknown, depth: number): boolean {
   const members = membersOf(value, depth)?.map(([, member]) => member) ?? value;
   return Array.isArray(members) ? members.some((member) => hasBlank(member, depth + 1)) : value === blank;
-}
-
-function leafFields(key: string, value: unknown): Readonly<Record<string, unknown>> {
-  return value instanceof Uint8Array ? { key, value_b64: value.toBase64() } : { key, value: valueText(value) };
 }
 
 /** A pair whose line is looked up only for an error. Throws USAGE. */
@@ -82,10 +102,16 @@ export function locatedPair(fields: Readonly<Record<string, unknown>>, findLine:
   return unlessFailed(() => pairOf(fields, 0)) ?? pairOf(fields, findLine()); // fails again, with the line
 }
 
+/** The string values that a JSON text has so far. See `KeyType.numbers`. */
+interface JsonStrings {
+  count: number;
+  readonly numbers: number[];
+}
+
 /** A string or literal as it is, anything else as JSON. */
-export function valueText(value: unknown): string {
+export function valueText(value: unknown, strings: JsonStrings = { count: 0, numbers: [] }): string {
   if (typeof value === "string") return value;
-  return value instanceof Literal ? value.text : jsonOf(value, 0);
+  return value instanceof Literal ? value.text : jsonOf(value, strings, 0);
 }
 
 export function badDocument(reason: string): ProaError {
@@ -105,13 +131,17 @@ function membersOf(value: unknown, depth: number): Members | null {
   return Array.isArray(value) || value instanceof Literal || value instanceof Uint8Array ? null : Object.entries(value);
 }
 
-function jsonOf(value: unknown, depth: number): string {
+function jsonOf(value: unknown, strings: JsonStrings, depth: number): string {
+  const inner = (member: unknown): string => jsonOf(member, strings, depth + 1);
   const members = membersOf(value, depth);
   if (members !== null)
-    return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${jsonOf(member, depth + 1)}`).join(",")}}`;
-  if (Array.isArray(value)) return `[${value.map((element) => jsonOf(element, depth + 1)).join(",")}]`;
+    return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${inner(member)}`).join(",")}}`;
+  if (Array.isArray(value)) return `[${value.map(inner).join(",")}]`;
   if (value instanceof Uint8Array) throw badDocument("a list cannot hold binary data");
+  if (typeof value === "string") strings.count++;
   if (!(value instanceof Literal)) return JSON.stringify(value === blank ? null : value);
-  if (/^(?:true|false)$/i.test(value.text)) return value.text.toLowerCase();
-  return /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(value.text) ? value.text : JSON.stringify(value.text);
+  if (value.type === "boolean") return String(typedValue({ type: "boolean", numbers: [] }, value.text));
+  if (/^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(value.text)) return value.text;
+  if (value.type === "number") strings.numbers.push(strings.count);
+  return inner(value.text);
 }

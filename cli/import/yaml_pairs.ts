@@ -19,6 +19,7 @@ import { badLine, QuotingError, shortList } from "./pair.ts";
 import { badDocument, blank, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
 import { checkYamlSize } from "./yaml_size.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
+import { numberOf } from "../../src/lib/value_types.ts";
 
 /** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. `wanted` is the value of --document. Throws USAGE. */
 export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatDocument {
@@ -170,7 +171,7 @@ function dialectNotes(document: Document, lineAt: (offset?: number) => number): 
     },
     Scalar(position, { type, tag, value, source = "", range }, ancestors) {
       if (position === "key" || type !== "PLAIN" || tag !== undefined || !ancestors.some(isSeq)) return;
-      const isQuotedNumber = typeof value === "number" && valueText([new Literal(source)]) !== `[${source}]`;
+      const isQuotedNumber = typeof value === "number" && valueText([new Literal(source, "text")]) !== `[${source}]`;
       if (isQuotedNumber || typedInOldYaml.test(source)) notes.add("typed", lineAt(range?.[0]));
     },
   });
@@ -207,9 +208,10 @@ function keepLiterals(document: Document, lineAt: (offset?: number) => number): 
     },
     Scalar(position, scalar) {
       const { value, source = "" } = scalar;
-      const isConverted = typeof value === "number" || typeof value === "boolean" || value instanceof Date;
       if (position === "key" && typeof value !== "symbol") scalar.value = source;
-      else if (isConverted) scalar.value = new Literal(source);
+      else if (typeof value === "boolean") scalar.value = new Literal(source, "boolean");
+      else if (typeof value === "number" && numberOf(source) !== null) scalar.value = new Literal(source, "number");
+      else if (typeof value === "number" || value instanceof Date) scalar.value = new Literal(source, "text");
       else if (value === null && source === "" && scalar.tag === undefined) scalar.value = blank;
     },
   });

@@ -68,6 +68,7 @@ const utf8 = new TextDecoder();
 /** Whether a write by hand may store `value` in a key of this type. Only a file can give a number that is not finite. */
 export function fitsType(type: ValueType, value: Uint8Array): boolean {
   if (!isCheckedType(type)) return true;
+  if (type === "boolean") return /^\s*(?:true|false)\s*$/i.test(utf8.decode(value));
   const typed = typedValue({ type, numbers: none }, utf8.decode(value));
   return typed !== undefined && (typeof typed !== "number" || Number.isFinite(typed));
 }
@@ -98,9 +99,10 @@ export function typedValue({ type, numbers }: Omit<KeyType, "slashes">, text: st
   }
 }
 
+/** A file with `%YAML 1.1` has more spellings than a write by hand may use. */
 const booleans = new Map([
-  ["true", true],
-  ["false", false],
+  ...["true", "yes", "y", "on"].map((word) => [word, true] as const),
+  ...["false", "no", "n", "off"].map((word) => [word, false] as const),
 ]);
 
 const decimal = /^(?:(?:0|[1-9]\d*)(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;

@@ -88,11 +88,13 @@ export function omissionRefusalOf(input: ApplyInput, deletions: Deletions): Refu
 }
 
 /** Checks the blank values that the merge has kept against the stored values. */
-export function blankRefusalOf({ layers }: ApplyInput, { changes }: Plan): Refusal | null {
-  for (const { pairs, label } of layers) {
-    const blanks = new Set<unknown>(pairs.flatMap(({ isBlank, command }) => (isBlank === true ? command : [])));
+export function blankRefusalOf({ layers, merged }: ApplyInput, { changes }: Plan): Refusal | null {
+  for (const layer of layers) {
+    const blanks = new Set<unknown>(
+      merged.pairsOf(layer).flatMap(({ isBlank, command }) => (isBlank === true ? command : [])),
+    );
     const keys = changes.flatMap(({ key, put, storedBytes }) => (storedBytes > 0 && blanks.has(put) ? [key] : []));
-    if (keys.length > 0) return blankRefusal(keys, label);
+    if (keys.length > 0) return blankRefusal(keys, layer.label);
   }
   return null;
 }
@@ -140,7 +142,7 @@ async function readLayer(
     throw new ProaError("USAGE", "Cannot apply: this input is empty", { hint });
   }
   for (const text of source.notes ?? []) note(escapeText(text));
-  return { file, label, source, pairs, nulls, paths: source.paths };
+  return { file, label, source, pairs, nulls, nullTypes: source.nullTypes };
 }
 
 /** The message of a system error already has its path. */

@@ -1,0 +1,113 @@
+/** The keys and types of an apply give the document of its merged files. */
+import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parse, stringify } from "yaml";
+import { readInputs } from "../../cli/commands/kv/apply_input.ts";
+import { ValueSpool } from "../../cli/commands/kv/value_spool.ts";
+import { documentOf, type Mapping } from "../../src/lib/document.ts";
+import { isRecord } from "../../src/lib/json.ts";
+import { type Random, seededRandom } from "../../src/lib/random.ts";
+import { typedValue } from "../../src/lib/value_types.ts";
+import { bunRuntime } from "../../src/runtime/bun.ts";
+import { keyText } from "../../src/wire/mod.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+
+/** Each layer is its file extension and its text. A value without a type appears as `{ text }`. */
+async function documentFrom(...inputs: readonly (readonly [string, string])[]): Promise<unknown> {
+  let document: unknown;
+  await inTempDirectory(async (directory) => {
+    using spool = new ValueSpool(bunRuntime);
+    const files = inputs.map(([extension], at) => join(directory, `${at}.${extension}`));
+    for (const [at, file] of files.entries()) writeFileSync(file, inputs[at][1]);
+    const { layers, merged } = await readInputs({ files, prefix: "app/" }, { output: { note() {} } }, spool);
+    const puts = layers.flatMap((layer) => merged.pairsOf(layer).map(({ command }) => ({ ...command, lease: 0 })));
+    const types = new Map(
+      [...puts, ...merged.nulls()].flatMap(({ key, type }) => (type ? [[keyText(key), type]] : [])),
+    );
+    document = objectOf(documentOf({ prefix: Buffer.from("app/"), items: puts, types }));
+  });
+  return document;
+}
+
+function objectOf(mapping: Mapping): unknown {
+  return Object.fromEntries(
+    [...mapping].map(([name, member]) => {
+      if (member instanceof Map) return [name, objectOf(member)];
+      if (member.type === "null") return [name, null];
+      if (member.type === "bytes") return [name, [...member.bytes]];
+      return [name, typedValue(member, member.text) ?? { text: member.text }];
+    }),
+  );
+}
+
+test("a value has the type that its format gives it", async () => {
+  const yaml = `{n: 4, q: "4", b: True, s: "true", no: no, hex: 0x1F, zip: 01234, tag: !!str 1, int: !!int "2", e: "", "": {},
+    bin: !!binary /wA=, l: ["0x1F", {"0o7": 0o7}, 007, 0x1F, .inf, FALSE, null]}`;
+  expect(await documentFrom(["yaml", yaml])).toEqual({
+    ...parse(yaml),
+    zip: { text: "01234" },
+    bin: [255, 0],
+    l: ["0x1F", { "0o7": 7 }, "007", 31, Infinity, false, null],
+  });
+  const old = "%YAML 1.1\n---\na: yes\nb: [Off, 1_000, 2024-01-02, 0b11]\nc: 1:30";
+  expect(await documentFrom(["yaml", old])).toEqual({
+    a: true,
+    b: [false, 1000, "2024-01-02", 3],
+    c: { text: "1:30" },
+  });
+  expect(await documentFrom(["toml", 'a = 0x1F\nb = "1"\nc = [07:00:00, -inf]\nd = 2024-01-02\n["e/f"]'])).toEqual({
+    a: 31,
+    b: "1",
+    c: ["07:00:00", -Infinity],
+    d: { text: "2024-01-02" },
+    "e/f": {},
+  });
+  expect(await documentFrom(["jsonc", '{"a": 1.10, /* c */ "b/c": null, "d": "1",}'])).toEqual({
+    a: 1.1,
+    "b/c": null,
+    d: "1",
+  });
+});
+
+test("an override keeps the earlier structure, and has no type if its format is flat", async () => {
+  const base = ["yaml", "db: {port: 1, pool: {size: 2}}\nr: {/api: 3}"] as const;
+  expect(await documentFrom(base, ["properties", "db/port=4\nr//api=5\nx/y=6"])).toEqual({
+    db: { port: { text: "4" }, pool: { size: 2 } },
+    r: { "/api": { text: "5" } },
+    x: { y: { text: "6" } },
+  });
+  expect(await documentFrom(base, ["yaml", "db/port: 4\ndb/pool: null\nr//api: 5\nx/y: 6"])).toEqual({
+    db: { port: 4, pool: null },
+    r: { "/api": 5 },
+    "x/y": 6,
+  });
+});
+
+function merge(earlier: unknown, later: unknown): unknown {
+  if (!isRecord(earlier) || !isRecord(later)) return later;
+  const members = Object.entries(later).map(([name, value]) => [name, merge(earlier[name], value)]);
+  return { ...earlier, ...Object.fromEntries(members) };
+}
+
+function mappingOf(random: Random, depth = 0): object {
+  const pick = <T>(choices: readonly T[]): T => choices[random.integer(0, choices.length - 1)];
+  const members = Array.from({ length: random.integer(1, 3) }, () => [
+    pick(["a", "ö", "", "a/x", "y/z/w"]),
+    depth < 2 && random.next() < 0.5
+      ? mappingOf(random, depth + 1)
+      : pick([null, null, {}, [], "", "1", 1, true, [1, "1"]]),
+  ]);
+  return Object.fromEntries(members);
+}
+
+test("generated layers give their merged document", async () => {
+  for (let seed = 1; seed <= 300; seed++) {
+    const random = seededRandom(seed);
+    const mappings = Array.from({ length: random.integer(2, 4) }, () => mappingOf(random));
+    const inputs = mappings.map((mapping): [string, string] =>
+      random.next() < 0.5 ? ["json", JSON.stringify(mapping)] : ["yaml", stringify(mapping)],
+    );
+    expect([seed, await documentFrom(...inputs)]).toEqual([seed, mappings.reduce(merge)]);
+  }
+});
