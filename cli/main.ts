@@ -48,7 +48,7 @@ export async function main(runtime: Runtime): Promise<never> {
     const isLossy = argv.some((word) => word.includes("\uFFFD"));
     const exactArgv = isLossy ? (await runtime.launcher()).exactArguments(argv) : argv;
     invocation = await parseArguments(argv, exactArgv);
-    if (invocation.kind === "run" && invocation.command.programIn !== undefined) await runtime.launcher();
+    if (invocation.kind === "run" && startsProgram(invocation.command, invocation.input)) await runtime.launcher();
     if (invocation.kind === "run" && traitsOf(invocation.command, invocation.input).queuesOutput)
       (await import("./output/queued_output.ts")).queueOutput({ appends: invocation.command.runsNode === true });
     // A node may re-execute itself, which would discard a signal that is caught but not yet handled.
@@ -114,7 +114,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
           traits.connects && command.runsNode !== true ? await keepContext(signedIn, context) : signedIn;
         const flags = { credentialFlags: globals, explicitSpace: invocation.globals.space };
         context = { ...context, ...flags, authentication, resolveGlobals: resolve, earlierContexts };
-        if (command.programIn !== undefined) {
+        if (startsProgram(command, input)) {
           const { jobVariables } = await import("./process/job_variables.ts");
           context = { ...context, env: { ...env, ...jobVariables(globals, context, processContext.env) } };
         }

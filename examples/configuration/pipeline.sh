@@ -11,7 +11,7 @@
 # PROA_CONNECTION and SECRETS_KEY, the age identity. No job prints a value.
 set -eu
 cd "$(dirname "$0")"
-export PATH="$PWD/.bin:$PATH" PROA_SPACE="${2:-default}"
+export PATH="$PWD/.bin:$PATH" PROA_SPACE="${2:-}"
 
 fail() {
   printf 'pipeline.sh: %s\n' "$1" >&2
@@ -20,7 +20,8 @@ fail() {
 
 # Decrypts into a variable, because a pipe into proa would hide a decryptor that fails after a part of its output.
 apply() {
-  secrets=$(printf '%s\n' "${SECRETS_KEY:?is not set}" | age --decrypt --identity - "$PROA_SPACE.secrets.age") ||
+  [ -n "${SECRETS_KEY:-}" ] || fail "SECRETS_KEY is not set"
+  secrets=$(printf '%s\n' "$SECRETS_KEY" | age --decrypt --identity - "$PROA_SPACE.secrets.age") ||
     fail "cannot decrypt $PROA_SPACE.secrets.age"
   unset SECRETS_KEY
   printf '%s\n' "$secrets" | proa kv apply defaults.yaml "$PROA_SPACE.yaml" - --from yaml --prefix app/ "$@"
@@ -31,7 +32,7 @@ record_commit() {
   newest=$(proa get newest-commit --default HEAD)
   is_included() { git merge-base --is-ancestor --end-of-options "$newest" HEAD 2>/dev/null; }
   is_included || { [ "$(git rev-parse --is-shallow-repository)" = true ] && git fetch --quiet --unshallow && is_included; } ||
-    fail "the history of this checkout lacks the commit $newest, whose deployment came first; nothing was changed"
+    fail "this checkout lacks the commit $newest, which was deployed before; after a force push, delete the key newest-commit"
   proa put newest-commit "$(git rev-parse HEAD)" --quiet
 }
 

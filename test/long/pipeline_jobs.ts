@@ -70,14 +70,24 @@ export class Pipeline {
   }
 
   /** Runs a job for production, unless `variables` name another `ENVIRONMENT`. Its log must show no value. */
-  async job(name: keyof typeof jobCommands, variables: Readonly<Record<string, string>> = {}): Promise<JobResult> {
+  async job(
+    name: keyof typeof jobCommands,
+    variables: Readonly<Record<string, string>> = {},
+    cwd = this.runner.home,
+  ): Promise<JobResult> {
     const { ENVIRONMENT = "production" } = variables;
     const secrets = this.secrets.get(name === "deploy" ? ENVIRONMENT : `${ENVIRONMENT}-plan`);
-    const { cwd, env } = this.runner.options;
+    const { env } = this.runner.options;
     const all = { ...env, ENVIRONMENT, HEALTH_URL: "file:///dev/null", ...secrets, ...variables };
     const { status, stdout } = await run("sh", ["-c", `${jobCommands[name]} 2>&1`], { cwd, env: all });
     expect(stdout).not.toMatch(/hunter2|AGE-SECRET-KEY|\bdb\d\b/);
     return { status, log: stdout };
+  }
+
+  /** Deploys to production from a new clone, which `git clone` makes with `options`. */
+  async jobInClone(options: string): Promise<JobResult> {
+    await this.runner.ok(`rm -rf clone && git clone -q ${options} "file://$PWD" clone`);
+    return this.job("deploy", {}, join(this.runner.home, "clone"));
   }
 
   /** Stores what the first deployment of the example to production stores, without the ten processes of that job. */

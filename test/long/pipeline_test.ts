@@ -10,7 +10,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { type Environment, example, jobCommands, type Pipeline, withPipeline } from "./pipeline_jobs.ts";
 
-const reason = missing(["git", "jq", "curl", "age"]);
+const reason = missing(["git", "curl", "age"]);
 
 function pipelineTest(title: string, environments: readonly Environment[], body: (p: Pipeline) => Promise<void>): void {
   test.skipIf(reason !== null)(`${title}${leftOut(reason)}`, withPipeline(environments, body), 120_000);
@@ -46,9 +46,9 @@ pipelineTest(
       const { PROA_CONNECTION } = pipeline.secrets.get(scope);
       expect(await pipeline.job("deploy", { PROA_CONNECTION })).toMatchObject({ status: 8 });
     }
-    expect(await pipeline.job("deploy", { ENVIRONMENT: "staging" })).toEqual(ended(0, "deployed rev="));
+    expect(await pipeline.job("deploy", { ENVIRONMENT: "staging" })).toEqual(ended(0, "added 5"));
     expect(await pipeline.values()).toEqual({});
-    expect(await pipeline.job("deploy")).toEqual(ended(0, "deployed rev="));
+    expect(await pipeline.job("deploy")).toEqual(ended(0, "added 5"));
     expect(await pipeline.values()).toEqual(production);
     expect(await pipeline.values("staging")).toEqual({
       "db/host": "staging-db",
@@ -97,7 +97,7 @@ changeTest("the revision of a plan overwrites only the hotfixes of that plan", a
 changeTest("a deployment that is undone adopts no hotfix", async (pipeline) => {
   await pipeline.node.ok(hotfix);
   pipeline.write("production.yaml", "db: {host: db2}\nworkers: 16\n");
-  expect(await pipeline.job("deploy", failingCheck)).toEqual(ended(1, "was undone"));
+  expect(await pipeline.job("deploy", failingCheck)).toEqual(ended(7, "was undone"));
   pipeline.write("production.yaml", "db: {host: db1}\nworkers: 8\n");
   expect(await pipeline.job("deploy")).toEqual(ended(6, '"INC-7"'));
 });
@@ -113,7 +113,7 @@ changeTest("an overwrite adopts the hotfixes that the files keep", async (pipeli
 
 changeTest("a hotfix that an undo has restored still stops the next deployment", async (pipeline) => {
   const { revision } = JSON.parse(await pipeline.node.ok(`${hotfix} --json`));
-  expect(await pipeline.job("deploy", { ...failingCheck, OVERWRITE: `${revision}` })).toEqual(ended(1, "was undone"));
+  expect(await pipeline.job("deploy", { ...failingCheck, OVERWRITE: `${revision}` })).toEqual(ended(7, "was undone"));
   expect(await pipeline.job("deploy")).toEqual(ended(6, "hotfix: app/workers"));
   expect(await pipeline.values()).toEqual({ ...production, workers: "16" });
 });
@@ -121,13 +121,15 @@ changeTest("a hotfix that an undo has restored still stops the next deployment",
 changeTest(
   "a failed check undoes the deployment, and the next commit deploys without an overwrite",
   async (pipeline) => {
-    expect(await pipeline.job("deploy", failingCheck)).toEqual(ended(1, "the deployment was undone"));
+    expect(await pipeline.job("deploy", failingCheck)).toEqual(
+      ended(7, "The apply was undone: the check exited with 37"),
+    );
     expect(await pipeline.values()).toEqual(production);
 
     pipeline.write("production.yaml", "db: {host: db3}\nworkers: 8\n");
     await pipeline.commit("Use the right database");
     expect(await pipeline.job("deploy")).toMatchObject({ status: 0 });
-    expect(await pipeline.job("deploy", failingCheck)).toEqual(ended(1, "no changes to undo"));
+    expect(await pipeline.job("deploy", failingCheck)).toEqual(ended(7, "no changes to undo"));
     expect(await pipeline.values()).toEqual({ ...production, "db/host": "db3" });
   },
 );
@@ -136,8 +138,8 @@ changeTest("the undo changes nothing after a hotfix during the check", async (pi
   pipeline.write("production.yaml", "db: {host: db2}\nworkers: 2\n");
   pipeline.write("check.sh", `${hotfix}; exit 1`);
   const result = await pipeline.job("deploy");
-  expect(result).toEqual(ended(1, "nothing was undone: the deployment is still in effect"));
-  expect(result.log).toContain("cannot revert app/workers");
+  expect(result).toEqual(ended(6, "The apply is still in effect"));
+  expect(result.log).toContain("app/workers cannot be reverted");
   expect(await pipeline.values()).toEqual({ ...production, "db/host": "db2", workers: "16" });
 });
 
@@ -145,7 +147,8 @@ changeTest("a signal during the check undoes the deployment", async (pipeline) =
   for (const signal of ["TERM", "INT"]) {
     // proa lock passes a signal to the process group of its job.
     pipeline.write("check.sh", `kill -${signal} 0`);
-    expect(await pipeline.job("deploy")).toEqual(ended(1, "the job was cancelled, so the deployment was undone"));
+    const { status, log } = await pipeline.job("deploy");
+    expect([status === 0, log]).toEqual([false, expect.stringContaining("The apply was undone")]);
     expect(await pipeline.values()).toEqual(production);
   }
 });
@@ -178,21 +181,47 @@ changeTest("a decryption that fails or gives no keys changes nothing", async (pi
   expect(await pipeline.values()).toEqual(production);
 });
 
-changeTest("the commit is the message of a deployment and of its undo, whatever its subject is", async (pipeline) => {
+changeTest("the commit is the message of a deployment, whatever its subject is", async (pipeline) => {
   const special = `--help 'a' "b" $(touch marker) \`touch marker\` $HOME \\n %s *`;
   for (const [subject, kept] of [
     [special, special],
-    ["🚀".repeat(200), "🚀".repeat(107)],
+    ["🚀".repeat(200), `${"🚀".repeat(35)}..`],
   ]) {
     const hash = await pipeline.commit(subject);
-    expect(await pipeline.job("deploy", failingCheck)).toEqual(ended(1, "was undone"));
+    expect(await pipeline.job("deploy", failingCheck)).toEqual(ended(7, "was undone"));
     const history = await pipeline.node.ok("proa kv history --prefix app/ --space production --limit 2 --json");
     expect(JSON.parse(history).revisions).toMatchObject([
-      { author: "production-deploy", message: `Undo ${hash} ${kept}` },
+      { author: "production-deploy", message: "Undo: the check exited with 37" },
       { author: "production-deploy", message: `${hash} ${kept}` },
     ]);
   }
   expect(existsSync(join(pipeline.runner.home, "config/marker"))).toBe(false);
+});
+
+changeTest("a commit is listed once, also if it adopts a hotfix", async (pipeline) => {
+  await pipeline.node.ok(hotfix);
+  pipeline.write("production.yaml", "db: {host: db2}\nworkers: 16\n");
+  const hash = await pipeline.commit("Keep 16 workers");
+  for (let run = 0; run < 2; run++) expect(await pipeline.job("deploy")).toMatchObject({ status: 0 });
+  const history = await pipeline.node.ok("proa kv history --prefix '' --space production --json");
+  expect(history.split(hash)).toHaveLength(2);
+});
+
+changeTest("an older commit never replaces a newer one, and a revert in git deploys", async (pipeline) => {
+  const { runner } = pipeline;
+  const refused = ended(1, "lacks the commit");
+  pipeline.write("production.yaml", "db: {host: db1}\nworkers: 8\n");
+  await pipeline.commit("Stay with the first database");
+  expect(await pipeline.job("deploy")).toEqual(ended(0, "no changes"));
+  await runner.ok("git branch newest && git branch older HEAD~ && git checkout -q older");
+  expect(await pipeline.job("deploy")).toEqual(refused);
+  for (const options of ["--single-branch", "--depth 1"])
+    expect(await pipeline.jobInClone(`${options} --branch older`)).toEqual(refused);
+  expect(await pipeline.values()).toEqual(production);
+
+  await runner.ok("git checkout -q newest && git revert --no-edit HEAD");
+  expect(await pipeline.jobInClone("--depth 1 --branch newest")).toEqual(ended(0, "changed 1"));
+  expect(await pipeline.values()).toEqual({ ...production, "db/host": "db2" });
 });
 
 test.skipIf(reason !== null)(`the runner installs only the pinned executable${leftOut(reason)}`, () =>

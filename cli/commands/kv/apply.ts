@@ -6,6 +6,7 @@ import { escapeBytes } from "../../output/escape.ts";
 import { err, jsonLine, out } from "../../output/output.ts";
 import { flagOrNegation } from "../../parser/negation.ts";
 import { usageError } from "../../parser/usage_error.ts";
+import type { Supervisor } from "../../process/supervisor.ts";
 import type { RequestOf } from "../index.ts";
 import { reportRefusedHotfixes } from "./apply_hotfixes.ts";
 import { blankRefusalOf, noteOmissions, omissionRefusalOf, readInputs, warnOfReplacements } from "./apply_input.ts";
@@ -20,6 +21,7 @@ import { writeJson, writeText } from "./writers.ts";
 import { applyKeys, type ApplyOutcome } from "../../../src/client/apply/apply.ts";
 import { conflictsMax } from "../../../src/client/apply/conflicts.ts";
 import type { Plan } from "../../../src/client/apply/plan.ts";
+import { HistoryPin } from "../../../src/client/history_pin.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
@@ -50,6 +52,8 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     prefix,
     keys: changes.flatMap(({ key, fate }) => (fate === "deleted" ? [key] : [])),
   });
+  const check =
+    request.check === undefined ? null : { command: request.check, supervisor: await openSupervisor(context) };
   const wanted = {
     prefix,
     puts,
@@ -58,32 +62,53 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     dryRun: request.dryRun,
     message: request.message,
     failOnHotfix: request.failOnHotfix,
-    noAdopt: request.noAdopt,
+    noAdopt: request.noAdopt || check !== null, // an undo would not revert an adoption
     allowShrink: request.allowShrink || puts.length === 0,
-    refusalOf: (plan: Plan) => omissionRefusalOf(input, deletionsOf(plan)) ?? blankRefusalOf(input, plan),
+    refusalOf(plan: Plan) {
+      check?.supervisor.exitIfStopped(); // nothing is written yet
+      return omissionRefusalOf(input, deletionsOf(plan)) ?? blankRefusalOf(input, plan);
+    },
     requestId: request.requestId === undefined ? null : parseRequestId(request.requestId),
   };
-  const outcome = await applyKeys({ store: client, clock: systemPlatform.clock }, wanted, {}).catch(withRetryHint);
+  const ports = { store: client, clock: systemPlatform.clock };
+  const pin = new HistoryPin();
+  const outcome = await applyKeys(ports, wanted, pin.add({})).catch(withRetryHint);
   if (outcome.kind === "conflict") throw reportConflicts(outcome, request, context);
   if (outcome.kind === "refused" && !request.dryRun) {
     if (outcome.refusal.reason === "hotfix") reportRefusedHotfixes(outcome, context);
     throw errorOf(outcome, request);
   }
-  if (outcome.kind === "unlisted") {
-    context.output.note(
-      "the keys were applied, but the state before that cannot be read, so the changes are not listed",
-    );
-    return context.output.confirmation({ revision: outcome.revision }, `applied rev=${outcome.revision}`);
+  const report = async (): Promise<void> => {
+    if (outcome.kind === "unlisted") {
+      context.output.note(
+        "the keys were applied, but the state before that cannot be read, so the changes are not listed",
+      );
+      return context.output.confirmation({ revision: outcome.revision }, `applied rev=${outcome.revision}`);
+    }
+    noteOmissions(input, deletionsOf(outcome.plan), context);
+    await reportApply({ ...outcome, client, pairs, input }, request, context);
+  };
+  if (check !== null) {
+    const { adoptAfterCheck, checkApply } = await import("./apply_check.ts");
+    const revision = outcome.kind === "unlisted" || outcome.plan.changes.length > 0 ? outcome.revision : null;
+    const applied = { client, pin, prefix: request.prefix, revision, report };
+    await checkApply(applied, check, context);
+    if (!request.noAdopt) await adoptAfterCheck(applied, wanted, context);
+    return;
   }
+  await report();
+  if (outcome.kind === "unlisted") return;
   const { changes, skipped } = outcome.plan;
-  noteOmissions(input, deletionsOf(outcome.plan), context);
-  await reportApply({ ...outcome, client, pairs, input }, request, context);
   // A drift check reports every difference alike, unless it has asked to fail on a hotfix.
   if (outcome.kind === "refused" && (!request.exitCode || request.failOnHotfix === true))
     throw errorOf(outcome, request);
   const length = changes.length + skipped.filter(({ reason }) => reason !== "if_absent").length;
   if (request.exitCode && length > 0)
     throw new ProaError("CHECK_FAILED", `${length === 1 ? "1 key differs" : `${length} keys differ`} from the input`);
+}
+
+async function openSupervisor(context: Context): Promise<Supervisor> {
+  return (await import("../../process/supervisor.ts")).Supervisor.open(context);
 }
 
 function checked(typed: RequestOf<"kv apply">): ApplyRequest {
@@ -100,6 +125,8 @@ function checked(typed: RequestOf<"kv apply">): ApplyRequest {
   rejectEmptyPrefix("kv apply", prefix, typed);
   rejectUnseparatedPrefix("kv apply", prefix, typed);
   if (typed.exitCode && !dryRun) throw usageError("kv apply", "--exit-code needs --dry-run");
+  if (typed.check?.trim() === "") throw usageError("kv apply", "--check is empty, so it would accept every apply");
+  if (typed.check !== undefined && dryRun) throw usageError("kv apply", "--check and --dry-run are mutually exclusive");
   if (typed.requestId !== undefined && dryRun)
     throw usageError("kv apply", "--request-id and --dry-run are mutually exclusive");
   return { ...typed, prefix, files, failOnHotfix: flagOrNegation(typed, "failOnHotfix", "kv apply") };

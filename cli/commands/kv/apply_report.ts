@@ -28,6 +28,7 @@ interface Shown {
   readonly prefix: string;
   readonly dryRun: boolean;
   readonly values: boolean;
+  readonly check: string | undefined;
 }
 
 /** The old values that are in memory at once. */
@@ -42,7 +43,8 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
   const counts = { added: count("added"), changed: count("changed"), deleted: count("deleted") };
   const unchanged = count("unchanged");
   const hasWritten = !dryRun && plan.changes.length > 0;
-  const revert = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision]);
+  const mark = shown.check === undefined ? [] : ["--as-deployment"];
+  const revert = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision, ...mark]);
   const undo = hasWritten ? connectedText(revert, context) : undefined;
   warnOfLargeRevision(
     [...plan.changes, ...applied.adopted].reduce(

@@ -145,6 +145,11 @@ const apply = command({
     failOnHotfix: flag("exit with 6 instead of overwriting a hotfix; the default without --if-rev"),
     noFailOnHotfix: flag("overwrite hotfixes"),
     noAdopt: flag("do not mark the hotfixes that have the value of the input as deployed"),
+    check: option(
+      "command",
+      text,
+      "run this after the apply; if it fails or is cancelled, undo the apply, else adopt the hotfixes that the input keeps",
+    ),
     message,
     from,
     ...formatOptions,
@@ -155,6 +160,7 @@ const apply = command({
     yes,
     requestId: option("id", requestIdText, "repeat the apply with this id, from the message of exit 4"),
   },
+  programIn: "check",
   timeLimit: "step",
   examples: [
     { command: "proa kv apply app.yaml --prefix app/", description: "make app/ equal to the file" },
@@ -168,6 +174,10 @@ const apply = command({
     {
       command: 'proa kv apply app.yaml --prefix app/ --message "Raise the pool"',
       description: "say why, for the history",
+    },
+    {
+      command: "proa kv apply app.yaml --prefix app/ --check ./healthy.sh",
+      description: "undo the apply and exit with 7 unless the script succeeds",
     },
     { command: "proa kv apply config/ --prefix app/ --dry-run --exit-code", description: "exit with 7 on drift" },
   ],

@@ -1,0 +1,113 @@
+/** Implements `proa kv apply --check`: runs a command after the apply, and undoes the apply unless that command succeeds. */
+import { connectorOf } from "../../client/suggested_commands.ts";
+import type { Context } from "../../context.ts";
+import { err, warn } from "../../output/output.ts";
+import { errorReport } from "../../output/error_report.ts";
+import type { Supervisor } from "../../process/supervisor.ts";
+import { reportHotfixes } from "./apply_hotfixes.ts";
+import { kvCommand } from "./hints.ts";
+import { applyKeys, type ApplyRequest } from "../../../src/client/apply/apply.ts";
+import type { Plan } from "../../../src/client/apply/plan.ts";
+import type { Refusal } from "../../../src/client/apply/refusals.ts";
+import { undoRevision } from "../../../src/client/apply/undo.ts";
+import type { Client } from "../../../src/client/client.ts";
+import type { HistoryPin } from "../../../src/client/history_pin.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import type { Ending } from "../../../src/runtime/launcher.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
+
+export interface CheckedApply {
+  readonly client: Client;
+  readonly pin: HistoryPin;
+  readonly prefix: string;
+  /** Null if the apply has written nothing. */
+  readonly revision: number | null;
+  /** Prints the result of the apply. A killed job leaves its undo command in the log. */
+  readonly report: () => Promise<void>;
+}
+
+/**
+ * Resolves if the check has passed. `supervisor` was opened before the apply, so a signal during the apply leads to the undo
+ * too. After a signal, this ends the process as that signal would.
+ */
+export async function checkApply(
+  applied: CheckedApply,
+  { command, supervisor }: { readonly command: string; readonly supervisor: Supervisor },
+  context: Context,
+): Promise<void> {
+  let ending: Ending | undefined;
+  let cause = "the check was cancelled";
+  try {
+    await applied.report();
+    if (!supervisor.stopped.aborted)
+      ending = await supervisor.run({ command: lineOf(command, context), variables: {} });
+    if (!supervisor.stopped.aborted) {
+      if (ending?.status === 0) return;
+      cause = `the check exited with ${ending?.status}`;
+    }
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    cause = `the check could not run (${error.message})`;
+  }
+  const failure = await undo(applied, cause);
+  if (!supervisor.stopped.aborted) throw failure;
+  const connected =
+    failure.hint === undefined ? failure : failure.with({ hint: connectorOf(context)(failure.hintParts) });
+  err(errorReport(connected, context.output.mode !== "table").text);
+  supervisor.exitIfStopped(ending);
+}
+
+/**
+ * Adopts the hotfixes that the input keeps. That belongs to the deployment that has passed its check, or is a deployment of
+ * its own if the apply has changed nothing. A failure leaves them hotfixes, which is safe.
+ */
+export async function adoptAfterCheck(
+  { client, pin, revision }: CheckedApply,
+  applied: ApplyRequest,
+  context: Context,
+): Promise<void> {
+  const request = {
+    ...applied,
+    ifRevision: null,
+    requestId: null,
+    noAdopt: false,
+    message: revision === null ? applied.message : "Adopt the hotfixes that the input keeps",
+    refusalOf: ({ changes }: Plan): Refusal | null =>
+      changes.length === 0 ? null : { reason: "hotfix", problem: "keys were changed during the check" },
+  };
+  try {
+    const outcome = await applyKeys({ store: client, clock: systemPlatform.clock }, request, pin.add({}));
+    if (outcome.kind === "done") reportHotfixes(outcome, false, context);
+    else context.output.note("keys were changed during the check, so no hotfix was adopted");
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    warn(`the check has passed, but the hotfixes that the input keeps may remain hotfixes: ${error.message}`);
+  }
+}
+
+/** With --json, stdout has only the result of the apply. */
+function lineOf(command: string, { output }: Context): string {
+  if (output.mode === "table") return command;
+  return process.platform === "win32" ? `(${command}) 1>&2` : `exec >&2; ${command}`;
+}
+
+/** Returns the error that says in which state the prefix is left. */
+async function undo(applied: CheckedApply, cause: string): Promise<ProaError> {
+  const { client, pin, prefix, revision } = applied;
+  const failure = (text: string, changed: "yes" | "no"): ProaError =>
+    new ProaError("CHECK_FAILED", `${text}: ${cause}`, { applied: changed });
+  if (revision === null) return failure("The apply had no changes to undo", "no");
+  try {
+    await undoRevision(client, { prefix, revision, pin }, { asDeployment: true, message: `Undo: ${cause}` });
+    return failure("The apply was undone", "yes");
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    const state = error.applied === "no" ? "is still in effect" : "may still be in effect";
+    const repeat = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision, "--as-deployment"]);
+    return new ProaError(error.code, `The apply ${state}, although ${cause}. ${error.message}`, {
+      hint: error.code === "PRECONDITION_FAILED" ? error.hintParts : ["to repeat the undo: ", repeat],
+      applied: "yes",
+      cause: error,
+    });
+  }
+}
