@@ -513,8 +513,8 @@ export class Client {
     });
   }
 
-  /** Replaces `at` by its revision, and the timeout by the time that is left. */
-  private async pinned<Options extends ReadOptions>(options: Options): Promise<Options> {
+  /** Replaces `at` by its revision, and the timeout by the time that is left. @internal */
+  async pinned<Options extends ReadOptions>(options: Options): Promise<Options> {
     const { at, timeoutMs = this.timeoutMs } = options;
     if (at === undefined) return options;
     if (options.revision !== undefined) throw invalidCall("Cannot read: at and revision are mutually exclusive");

@@ -23,6 +23,7 @@ import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf, type KeyStamps, type KeyValue } from "../keys/key_value.ts";
 import type { Updater } from "../keys/update.ts";
 import { mirrorEvents, type MirrorSteps } from "../watch/mirror.ts";
+import type { TypedStore } from "../watch/typed_keys.ts";
 import { stoppable, withDeferredError } from "../watch/stoppable.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { VersionedMap } from "./versioned_map.ts";
@@ -70,7 +71,7 @@ export class View<Output, Input = Output> {
   /** Programs call `client.prefix` or `client.json`. */
   constructor(
     private readonly client: {
-      readonly store: KeyStore & Applier;
+      readonly store: KeyStore & Applier & TypedStore;
       readonly updater: Updater;
       readonly clock: ClientClock;
       readonly closing: AbortSignal;

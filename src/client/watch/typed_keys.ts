@@ -1,7 +1,8 @@
 /** Reads and follows the keys of a prefix together with their recorded types. `documentOf` turns them into a document. */
+import { assert } from "../../lib/assert.ts";
 import { isInDocument, type TypedKeys } from "../../lib/document.ts";
 import { compareBytes } from "../../lib/key_order.ts";
-import { joinPages, pageKeysMax, pagesOf } from "../../lib/pages.ts";
+import { pageKeysMax, pagesOf } from "../../lib/pages.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
 import { type KeyType, sameKeyType } from "../../lib/value_types.ts";
@@ -21,6 +22,7 @@ import { isTransient } from "./watch.ts";
 /** The calls of a client that this module needs. */
 export interface TypedStore extends Pick<KeyStore, "watch">, OperationRunner {
   range(selection: Selection, options?: RangeOptions): Promise<RangePage>;
+  pinned(options: ReadOptions): Promise<ReadOptions>;
 }
 
 /** The keys of a prefix and their types at one revision. */
@@ -39,17 +41,19 @@ type Types = TypedKeys["types"];
 
 /** Reads all pages at one revision. `timeoutMs` applies to each page. */
 export async function readTypedKeys(store: TypedStore, prefix: Bytes, options: ReadOptions = {}): Promise<TypedState> {
-  const { timeoutMs, signal, consistency, at } = options;
+  const { timeoutMs, signal, consistency } = options;
   const limits = (HistoryPin.of(options) ?? new HistoryPin()).add({ timeoutMs, signal, consistency });
   const range = rangeOf({ prefix });
-  const pages = pagesOf({ start: range.start, revision: options.revision }, ({ start, revision }) => {
-    const moment = { revision: revision ?? undefined, at: start === range.start ? at : undefined };
-    return store.range(
-      { start, ...(range.end && { end: range.end }) },
-      { ...limits, ...moment, limit: pageSize(pageKeysMax) },
-    );
-  });
-  const { items, revision } = await joinPages(pages);
+  let revision = (await store.pinned(options)).revision;
+  const items: KeyValue[] = [];
+  for await (const page of pagesOf({ start: range.start }, ({ start }) => {
+    const selection = { start, ...(range.end && { end: range.end }) };
+    return store.range(selection, { ...limits, revision, limit: pageSize(pageKeysMax) });
+  })) {
+    revision ??= page.revision;
+    items.push(...page.items);
+  }
+  assert(revision !== undefined, "a listing has no page");
   const { types } = await readTypes(store, range, { revision }, limits);
   return { prefix: bytesOf(prefix), revision, items, types: types ?? new Map() };
 }

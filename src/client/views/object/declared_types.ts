@@ -1,84 +1,67 @@
-/** Reads the types that a schema declares through Standard JSON Schema. It validates nothing. */
+/** What a schema declares about one position of its input. It validates nothing. */
 import { isRecord } from "../../../lib/json.ts";
 import type { Schema } from "../codec.ts";
+import { inputKeyword, inputSchemaOf, type JsonSchema } from "./json_schema.ts";
 
-type JsonSchema = Readonly<Record<string, unknown>>;
+const bySchema = new WeakMap<object, Declared>();
 
-interface Converter {
-  readonly jsonSchema?: { input(options: object): JsonSchema };
-}
-
-/** Without these options, zod and ArkType refuse to convert a schema that has a date or a predicate anywhere. */
-const libraryOptions = { unrepresentable: "any", fallback: ({ base }: JsonSchema) => base };
-
-/** What a schema declares about one position of its input. */
 export class Declared {
-  static readonly nothing = new Declared({}, []);
+  /** The names of the types; null if any type may be valid. */
+  readonly types: readonly string[] | null;
+  /** The named members of an object. */
+  readonly names: readonly string[];
+  /** Whether an object has entries with any names. */
+  readonly isRecord: boolean;
+  private readonly members = new Map<unknown, Declared>();
 
   private constructor(
-    private readonly root: JsonSchema,
+    private readonly root: unknown,
     /** The branches of all unions and intersections at this position. */
     private readonly branches: readonly JsonSchema[],
-  ) {}
+  ) {
+    const types = branches.map(typesOf);
+    this.types = types.length === 0 || types.includes(null) ? null : types.flatMap((names) => names ?? []);
+    this.names = branches.flatMap((branch) => Object.keys(recordOf(branch["properties"])));
+    this.isRecord = branches.some((one) => "patternProperties" in one || !isEmpty(one["additionalProperties"]));
+  }
 
-  /** {@link nothing} if the library has no converter, or cannot convert this schema. */
   static by(schema: Schema<unknown, unknown>): Declared {
-    const { jsonSchema } = schema["~standard"] as Converter;
-    try {
-      const root = jsonSchema?.input({ target: "draft-2020-12", libraryOptions });
-      return isRecord(root) ? new Declared(root, branchesOf(root, root)) : Declared.nothing;
-    } catch {
-      return Declared.nothing; // the standard names no type for this error
-    }
-  }
-
-  /** The names of the JSON types; null if any type may be valid. */
-  types(): readonly string[] | null {
-    const types = this.branches.map(typesOf);
-    return types.length === 0 || types.includes(null) ? null : types.flatMap((names) => names ?? []);
-  }
-
-  /** The names of the declared members of an object. */
-  names(): readonly string[] {
-    return this.branches.flatMap((branch) => Object.keys(recordOf(branch["properties"])));
-  }
-
-  /** Whether an object declares a type for the members that it does not name. */
-  isRecord(): boolean {
-    return this.branches.some((branch) => "patternProperties" in branch || hasTypedEntries(branch));
-  }
-
-  /** Whether `name` is a declared member or a valid name in a record. A loose object does not know its other members. */
-  knows(name: string): boolean {
-    return this.branches.some((branch) => {
-      const names = Object.keys(recordOf(branch["properties"]));
-      if (names.includes(name) || patternMemberOf(branch, name) !== undefined) return true;
-      const hasEntries = hasTypedEntries(branch) || (names.length === 0 && Boolean(branch["additionalProperties"]));
-      return hasEntries && branchesOf(branch["propertyNames"] ?? true, this.root).some((one) => allowsName(one, name));
+    return bySchema.getOrInsertComputed(schema, () => {
+      const root = inputSchemaOf(schema);
+      return new Declared(root, branchesOf(root, root));
     });
   }
 
-  /** Whether an object has a key or a folder for each member that needs one. A null needs none, nor does a folder of nulls. */
-  isComplete(isStored: (name: string) => boolean, outer: readonly JsonSchema[] = []): boolean {
-    const objects = this.branches.filter((branch) => !outer.includes(branch) && typesOf(branch)?.includes("object"));
-    const hasRequired = (branch: JsonSchema): boolean =>
-      listOf(branch["required"]).every((name) => {
-        if (isStored(String(name))) return true;
-        const member = new Declared(this.root, [branch]).member(String(name));
-        if ((member.types()?.includes("null") ?? true) || member.branches.some((one) => "default" in one)) return true;
-        return member.names().length > 0 && member.isComplete(() => false, [...outer, branch]);
-      });
-    return this.types() === null || objects.some(hasRequired);
+  has(type: string): boolean {
+    return this.types?.includes(type) ?? false;
   }
 
-  equals({ branches }: Declared): boolean {
-    return branches.length === this.branches.length && branches.every((branch, at) => branch === this.branches[at]);
+  /** False only if no string is declared, or only constants that differ from `text`. */
+  mayAccept(text: string): boolean {
+    const accepts = (one: JsonSchema) => typesOf(one)?.includes("string") && (constantsOf(one)?.includes(text) ?? true);
+    return this.types === null || this.branches.some(accepts);
+  }
+
+  /** The members that every branch of an object requires. */
+  required(): readonly string[] {
+    const objects = this.branches.filter((branch) => typesOf(branch)?.includes("object"));
+    return this.names.filter((name) => objects.every((branch) => listOf(branch["required"]).includes(name)));
+  }
+
+  /** Whether an object accepts members that it does not name. */
+  isOpen(): boolean {
+    return this.branches.some((one) => typesOf(one)?.includes("object") && one["additionalProperties"] !== false);
   }
 
   /** A member of an object, or an element of a list. */
   member(name: string | number): Declared {
-    const members = this.branches.flatMap((branch) => branchesOf(memberOf(branch, name), this.root));
-    return new Declared(this.root, members);
+    const schemas = this.branches.map((branch) => memberOf(branch, name));
+    const create = () =>
+      new Declared(
+        this.root,
+        schemas.flatMap((schema) => branchesOf(schema, this.root)),
+      );
+    return schemas.length > 1 ? create() : this.members.getOrInsertComputed(schemas[0], create);
   }
 
   /** Drops the branches of a union that have a constant member, such as a discriminator, for which `mayEqual` is false. */
@@ -93,14 +76,8 @@ export class Declared {
   }
 }
 
-/** The name of a value's type in JSON Schema. */
-export function jsonTypeOf(value: unknown): string {
-  if (value === null) return "null";
-  return Array.isArray(value) ? "array" : typeof value;
-}
-
-function branchesOf(schema: unknown, root: JsonSchema, seen = new Set<unknown>()): readonly JsonSchema[] {
-  if (schema === true) return [{}];
+function branchesOf(schema: unknown, root: unknown, seen = new Set<unknown>()): readonly JsonSchema[] {
+  if (schema === true || recordOf(schema)[inputKeyword] === "any") return [{}];
   if (!isRecord(schema) || seen.has(schema)) return [];
   seen.add(schema);
   const { $ref, anyOf, oneOf, allOf } = schema;
@@ -109,64 +86,33 @@ function branchesOf(schema: unknown, root: JsonSchema, seen = new Set<unknown>()
   return [...own, ...inner.flatMap((branch) => branchesOf(branch, root, seen))];
 }
 
-function targetOf(reference: string, root: JsonSchema): unknown {
+function targetOf(reference: string, root: unknown): unknown {
   const names = reference.split("/").slice(1);
-  return names.reduce<unknown>((schema, name) => recordOf(schema)[name], root) ?? true;
+  return names.reduce((one, name) => recordOf(one)[name.replaceAll("~1", "/").replaceAll("~0", "~")], root) ?? true;
 }
 
 function typesOf(branch: JsonSchema): readonly string[] | null {
-  const { type } = branch;
-  if (type === undefined) return constantsOf(branch)?.map(jsonTypeOf) ?? null;
-  return [type]
-    .flat()
-    .filter((name) => typeof name === "string")
-    .map((name) => (name === "integer" ? "number" : name));
+  const type = branch[inputKeyword] ?? branch["type"];
+  if (type === undefined) return constantsOf(branch)?.map((value) => (value === null ? "null" : typeof value)) ?? null;
+  return [type].flat().map((name) => (name === "integer" ? "number" : String(name)));
 }
 
+/** A member whose name must match a pattern is declared only if the patterns agree, because they have lost their flags. */
 function memberOf(branch: JsonSchema, name: string | number): unknown {
   if (typesOf(branch) === null) return true;
   if (typeof name === "number") return listOf(branch["prefixItems"])[name] ?? branch["items"];
   const properties = recordOf(branch["properties"]);
   if (Object.hasOwn(properties, name)) return properties[name];
-  return patternMemberOf(branch, name) ?? branch["additionalProperties"];
-}
-
-function patternMemberOf(branch: JsonSchema, name: string): unknown {
-  const members = Object.entries(recordOf(branch["patternProperties"])).filter(([pattern]) => mayMatch(pattern, name));
-  return members.length === 0 ? undefined : { anyOf: members.map(([, member]) => member) };
-}
-
-function hasTypedEntries(branch: JsonSchema): boolean {
-  return Object.keys(recordOf(branch["additionalProperties"])).length > 0;
-}
-
-function allowsName(names: JsonSchema, name: string): boolean {
-  const { pattern, format } = names;
-  if (typeof pattern === "string" && !mayMatch(pattern, name)) return false;
-  if (format === "uri" && !URL.canParse(name)) return false;
-  return constantsOf(names)?.map(String).includes(name) ?? true;
-}
-
-/** JSON Schema drops the flags of a pattern, so the test is lenient. */
-function mayMatch(pattern: string, name: string): boolean {
-  try {
-    // bun-ignore TS100058 the pattern comes from a schema
-    return new RegExp(pattern).test(name) || new RegExp(pattern, /\\[pu]\{/i.test(pattern) ? "iu" : "i").test(name);
-  } catch (error) {
-    if (error instanceof SyntaxError) return true;
-    throw error;
-  }
+  const patterns = Object.values(recordOf(branch["patternProperties"]));
+  return patterns.length > 1 ? true : (patterns[0] ?? branch["additionalProperties"]);
 }
 
 function constantsOf(schema: JsonSchema): readonly unknown[] | null {
+  if (schema[inputKeyword] === "any") return null;
   if ("const" in schema) return [schema["const"]];
   return "enum" in schema ? listOf(schema["enum"]) : null;
 }
 
-function recordOf(value: unknown): JsonSchema {
-  return isRecord(value) ? value : {};
-}
-
-function listOf(value: unknown): readonly unknown[] {
-  return Array.isArray(value) ? value : [];
-}
+const recordOf = (value: unknown): JsonSchema => (isRecord(value) ? value : {});
+const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
+const isEmpty = (value: unknown): boolean => Object.keys(recordOf(value)).length === 0;
