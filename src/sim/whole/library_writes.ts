@@ -99,7 +99,7 @@ type Read =
   | `Admin.${"status" | "members" | "idOf" | "idsOf" | "spaces" | "space" | "settings" | "backupStatus" | "saveBackup"}`
   | `Admin.${"auth" | "signIn" | "users" | "user" | "roles" | "role" | "joinTokens" | "ca" | "certificates"}`
   | `Client.${"get" | "history" | "range" | "scan" | "revision" | "watch" | "mirror" | "waitFor" | "locks"}`
-  | `Client.${"election" | "prefix" | "json" | "dispose" | "checkOptions" | "run"}`
+  | `Client.${"election" | "prefix" | "json" | "dispose" | "checkOptions" | "run" | "pinned"}`
   | `ClientLeases.${"timeToLive" | "list"}`
   | `Election.${"leader" | "observe"}`
   | `View.${"prefix" | "json" | "object" | "get" | "entry" | "entries" | "follow"}`
