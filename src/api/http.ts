@@ -18,6 +18,7 @@ export const statusOfCode: Partial<Record<ErrorCode, number>> = {
   UPGRADE_NEEDED: 409,
   ALREADY_EXISTS: 409,
   REQUEST_EXPIRED: 409,
+  INVALID_DOCUMENT: 409,
   PRECONDITION_FAILED: 412,
   TOO_LARGE: 413,
   REQUEST_REUSED: 422,

@@ -182,6 +182,19 @@ export const keyRoutes = {
     alternatives: { 200: "rangeHistory" },
     errors: [410, 503],
   },
+  "GET /v1/document": {
+    summary: "Read the keys of a prefix as one typed JSON document, or wait for the next one",
+    needs: "keys",
+    query: {
+      prefix: bytes("the prefix, which ends with a separator such as a slash; default: all keys"),
+      ...readParameters,
+      wait: text("how long to wait while the document has the tag in If-None-Match, such as 30s; at most 10m"),
+    },
+    headers: { "If-None-Match": text("the ETag of the document that the client has") },
+    response: "typedDocument",
+    alternatives: { 304: "none" },
+    errors: [404, 409, 410, 413, 503],
+  },
   "GET /v1/watch": {
     summary: "Every change once and in order, as server-sent events; the id of an event is its revision",
     needs: "keys",

@@ -27,6 +27,8 @@ export const page = z.object({
   next: text.optional().describe("the percent-encoded start of the page that follows"),
 });
 
+export const typedDocument = z.record(z.string(), z.unknown()).describe("the header X-Proa-Revision has its revision");
+
 export const digest = z.object({
   node_id: z.int(),
   revision: number,

@@ -26,6 +26,7 @@ export const markNames = [
   "coalescer: policy changed while a batch waited",
   "commit: a follower is first",
   "commit: a follower was ahead of its leader",
+  "document: rendered",
   "etcd: compaction waits for a write's response",
   "etcd: condition holds again after a conflict",
   "etcd: contender waits at the gate",

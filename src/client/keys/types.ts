@@ -91,7 +91,7 @@ export async function readDeployments(
 }
 
 /** Compatibility (0.7.0): its nodes reject both queries, which are valid, and a cluster with such a node has recorded nothing. */
-function nullIfUnknownQuery(error: unknown): null {
+export function nullIfUnknownQuery(error: unknown): null {
   if (error instanceof ProaError && error.code === "INVALID_REQUEST") return null;
   throw error;
 }

@@ -22,6 +22,8 @@ const workCosts = {
   assembled: { copies: 2, itemBytes: 128 },
   /** One part of a streamed range: read, encoded, and kept by the socket. The cursor pins each key until the end. */
   streamedRange: { copies: 3, itemBytes: 12 },
+  /** The keys of a document: as pages, as text, as a tree, and as JSON. The caller counts the objects as bytes. */
+  document: { copies: 5, itemBytes: 0 },
   /** Decoded changes, their text, its parts and the whole. */
   changes: { copies: 4, itemBytes: 512 },
   /** Events for etcd's clients, the message that has them, and the copy that the socket keeps. */

@@ -10,6 +10,7 @@ import { settingsHandlers } from "./cluster/settings_routes.ts";
 import { snapshotHandlers } from "./cluster/snapshot_routes.ts";
 import { eventHandlers } from "./events/event_routes.ts";
 import { batchHandlers } from "./keys/batch_routes.ts";
+import { documentHandlers } from "./keys/document_routes.ts";
 import { historyHandlers } from "./keys/history_routes.ts";
 import { kvHandlers } from "./keys/kv_routes.ts";
 import { leaseHandlers } from "./keys/lease_routes.ts";
@@ -63,6 +64,7 @@ const handlers: Readonly<Record<Exclude<RouteName, OptionalRoute>, Handler>> = {
   ...batchHandlers,
   ...leaseHandlers,
   ...historyHandlers,
+  ...documentHandlers,
   ...watchHandlers,
   ...eventHandlers,
   ...settingsHandlers,

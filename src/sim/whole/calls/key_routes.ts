@@ -28,7 +28,9 @@ import {
 } from "./expectations.ts";
 import { type RouteArguments, keyFields, keyParameters, routeCall } from "./http.ts";
 
-export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET /v1/watch">, CallDraw>> = {
+export const keyRouteCalls: Readonly<
+  Record<Exclude<keyof typeof keyRoutes, "GET /v1/watch" | "GET /v1/document">, CallDraw>
+> = {
   "GET /v1/kv/{key}": (draw) => getKey(draw, "path"),
   "PUT /v1/kv/{key}": (draw) => writeKey(draw, "path", draw.put()),
   "DELETE /v1/kv/{key}": (draw) => writeKey(draw, "path", draw.deletion()),

@@ -194,6 +194,13 @@ async function askKeys(ask: Ask): Promise<void> {
   await ask("GET /v1/history?key=a&limit=1");
   await ask("GET /v1/history?key=a");
   await ask("GET /v1/history?key=%ff");
+  await ask("PUT /v1/kv/doc/a", { body: "1" });
+  const documentStatus = async (query: string, headers = {}) =>
+    (await ask(`GET /v1/document?${query}`, { headers })).status;
+  expect(await documentStatus("prefix=doc/")).toBe(200);
+  expect(await documentStatus("prefix=doc/&wait=1ms", { "if-none-match": "*" })).toBe(304);
+  expect(await documentStatus("prefix=none/")).toBe(404);
+  expect(await documentStatus("consistency=stale")).toBe(409);
 }
 
 async function askLeases(ask: Ask): Promise<void> {
