@@ -1,7 +1,8 @@
-/** Writes keys as nested JSON, YAML, `.env` or files. A key that an import would not restore exactly is an error. */
+/** Writes keys as nested JSON, YAML, `.env` or files. A key that the format cannot hold is an error. */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { twinReason, twinsOf } from "./twin_names.ts";
+import { yamlText } from "./yaml_text.ts";
 import { isSkippedName } from "../import/directory.ts";
 import { documentBytesMax } from "../import/documents.ts";
 import { envName } from "../import/env_pairs.ts";
@@ -9,9 +10,12 @@ import { markComment, markedJsonName, marksFileName } from "../import/lease_mark
 import { depthMax } from "../import/tree.ts";
 import { windowsPath } from "../input/escaped_field.ts";
 import { escapeBytes, escapeControls } from "../output/escape.ts";
+import { isReservedVariable, variableNameOf } from "../process/variable_names.ts";
 import { fillDirectory } from "../../src/lib/atomic_file.ts";
+import { DocumentError, documentOf, type Mapping, type TypedKeys } from "../../src/lib/document.ts";
+import { jsonText } from "../../src/lib/document_json.ts";
 import { hasCode, orNull, writeError } from "../../src/lib/system_errors.ts";
-import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
+import { ProaError } from "../../src/lib/errors.ts";
 import { utf8Text } from "../../src/lib/key_text.ts";
 
 export interface ExportItem {
@@ -24,15 +28,31 @@ export interface ExportItem {
   readonly isMarked?: boolean;
 }
 
-type Leaf = string | Uint8Array | { readonly markedValue: string };
-type Tree = Map<string, Tree | Leaf>;
+/** The exported prefix, and the types of its keys. */
+type Recorded = Omit<TypedKeys, "items">;
+type Tree = Map<string, Tree | null>;
+
+const nothingRecorded: Recorded = { prefix: new Uint8Array(0), types: new Map() };
 
 /** The text of a file with these keys. Throws USAGE, naming a key that the format cannot hold, and TOO_LARGE. */
-export async function exportText(items: readonly ExportItem[], format: "json" | "yaml" | "env"): Promise<string> {
-  if (format === "env") return items.map((item) => commentsOf([item]) + envLine(item)).join("");
-  const text = format === "yaml" ? (await yamlText(items)) + commentsOf(items) : jsonText(items);
-  if (Buffer.byteLength(text) > documentBytesMax) throw documentTooLarge();
-  return text;
+export function exportText(
+  items: readonly ExportItem[],
+  format: "json" | "yaml" | "env",
+  recorded = nothingRecorded,
+): string {
+  if (format === "env") return envText(items);
+  try {
+    const document = documentOfItems(items, recorded);
+    const text = format === "yaml" ? yamlText(document) + commentsOf(items) : markedJson(items, document);
+    if (Buffer.byteLength(text) > documentBytesMax) throw documentTooLarge();
+    const kind = document.get("kind");
+    if (format === "yaml" && document.has("apiVersion") && kind !== undefined && !(kind instanceof Map))
+      if (/^(?:ConfigMap|Secret|List)$/.test(kind.text))
+        throw new DocumentError(Buffer.from(kind.key), "an import would take the YAML for an object of Kubernetes");
+    return text;
+  } catch (error) {
+    throw error instanceof DocumentError ? cannotExport(error, error.problem) : error;
+  }
 }
 
 export function documentTooLarge(): ProaError {
@@ -43,11 +63,7 @@ export function documentTooLarge(): ProaError {
 
 /** Writes one file for each key into a new or empty directory. Checks all keys before it writes. */
 export function exportDirectory(items: readonly ExportItem[], directory: string): void {
-  treeOf(items, (item) => {
-    const reason = whyNotAPath(nameOf(item));
-    if (reason !== null) throw cannotExport(item, reason);
-    return "";
-  });
+  checkPaths(items);
   if (existsSync(directory) && !readdirSync(resolve(directory)).every(isSkippedName))
     throw new ProaError("USAGE", `Cannot export to ${directory}: the directory is not empty`, {
       hint: "specify a new directory",
@@ -117,67 +133,44 @@ function emptyPartReason(path: string): string {
   return path.endsWith("/") ? "it ends with a slash, like a folder of Consul" : "its path has an empty part";
 }
 
-function jsonText(items: readonly ExportItem[]): string {
-  const tree = treeOf(items, (item) => {
-    if (item.isMarked !== true) return textOf(item);
-    const name = nameOf(item).split("/").at(-1) ?? "";
-    if (markedJsonName(name) === null) throw cannotExport(item, "its name has no character that can mark its lease");
-    return { markedValue: textOf(item) };
-  });
-  // No key has a lone surrogate, so one can stand for the mark until the text exists.
-  const memberOf = ([name, child]: [string, Tree | Leaf]): [string, unknown] =>
-    typeof child === "object" && "markedValue" in child ? [`${name}\ud800`, child.markedValue] : [name, child];
-  const replacer = (_name: string, value: unknown): unknown =>
-    value instanceof Map ? Object.fromEntries(Array.from(value as Tree, memberOf)) : value;
-  const text = JSON.stringify(tree, replacer, 2);
-  const withMark = (_: string, indent: string, written: string): string =>
-    `${indent}"${markedJsonName(String(JSON.parse(`"${written}"`)))}"`;
-  return `${text.replace(/^( +)"((?:[^"\\\n]|\\[^\n])*)\\ud800"/gm, withMark)}\n`;
+/** The caller has decided which keys with a lease the export has. */
+function documentOfItems(items: readonly ExportItem[], { prefix, types }: Recorded): Mapping {
+  return documentOf({ prefix, types, items: items.map(({ key, value }) => ({ key, value, lease: 0 })) });
 }
 
-async function yamlText(items: readonly ExportItem[]): Promise<string> {
-  const [{ stringify }, { readYaml }] = await Promise.all([import("yaml"), import("../import/yaml_pairs.ts")]);
-  // YAML forbids most control characters, and parsers disagree about the Unicode line separators.
-  const isText = (text: string): boolean => !/[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/.test(text);
-  const tree = treeOf(items, ({ value }) => {
-    const text = utf8Text(value);
-    return text !== null && isText(text) ? text : value;
+function markedJson(items: readonly ExportItem[], document: Mapping): string {
+  const marked = new Set(items.flatMap(({ key, isMarked }) => (isMarked === true ? utf8Text(key) : [])));
+  return jsonText(document, (name, { key }) => {
+    if (!marked.has(key)) return JSON.stringify(name);
+    const written = markedJsonName(name);
+    if (written === null)
+      throw new DocumentError(Buffer.from(key), "its name has no character that can mark its lease");
+    return `"${written}"`;
   });
-  const firstChanged = (text: string): ExportItem | undefined => {
-    const pairs = unlessFailed(() => readYaml(text, true).pairs) ?? [];
-    const read = new Map(pairs.map(({ command }) => [utf8Text(command.key), command.value]));
-    return items.find(
-      (item) => !read.has(nameOf(item)) || Buffer.compare(read.get(nameOf(item)) ?? item.value, item.value) !== 0,
-    );
-  };
-  const options = { compat: "yaml-1.1", customTags: ["binary" as const], lineWidth: 0, directives: true };
-  const readable = stringify(tree, options);
-  if (areOrdinary(items)) return readable;
-  if (!readable.includes("\ufeff") && firstChanged(readable) === undefined) return readable;
-  const quoted = stringify(tree, { ...options, defaultStringType: "QUOTE_DOUBLE", doubleQuotedAsJSON: true });
-  const changed = firstChanged(quoted);
-  if (changed !== undefined) throw cannotExport(changed, "an import of the YAML would not restore it");
-  return quoted;
 }
 
-/**
- * Whether the YAML of these keys need not be read back, which takes three times as long as writing it. That holds for plain
- * names with one line of ASCII each, unless the document could be taken for an object of Kubernetes, or is too large.
- */
-function areOrdinary(items: readonly ExportItem[]): boolean {
-  let bytes = 0;
-  return items.every((item) => {
-    const [name, text] = [nameOf(item), utf8Text(item.value)];
-    bytes += item.name.length + item.value.length;
-    const isPlainName = name.length <= 255 && /^\w[\w.-]*(?:\/\w[\w.-]*)*$/.test(name) && name !== "kind";
-    return isPlainName && text !== null && /^(?:[\w/[{][ -~]*)?$/.test(text) && bytes <= documentBytesMax;
-  });
+/** A name that an import accepts stays as it is. Any other key gets the name that `proa run` gives it. */
+function envText(items: readonly ExportItem[]): string {
+  const named = new Map<string, ExportItem>();
+  for (const item of items) {
+    const given = nameOf(item);
+    if (item.value.length === 0 && item.key.at(-1) === 0x2f) continue; // marks a folder
+    const name = envName.test(given) ? given : variableNameOf(given);
+    if (name === "") throw cannotExport(item, "no name is left without the prefix");
+    if (name !== given && isReservedVariable(name)) throw cannotExport(item, `the variable ${name} is reserved`);
+    const other = named.get(name);
+    if (other !== undefined) throw cannotExport(item, `${escapeBytes(other.key)} also gives ${name}`);
+    named.set(name, item);
+  }
+  const lines = named
+    .entries()
+    .map(([name, item]) => commentsOf([{ ...item, name: Buffer.from(name) }]) + envLine(name, item));
+  return [...lines].join("");
 }
 
 /** Quoted so that a shell which sources the file expands nothing. */
-function envLine(item: ExportItem): string {
-  const [name, text] = [nameOf(item), textOf(item)];
-  if (!envName.test(name)) throw cannotExport(item, `${JSON.stringify(name)} is not a variable name`);
+function envLine(name: string, item: ExportItem): string {
+  const text = textOf(item);
   if (/\0|\n\ufeff/.test(text)) throw cannotExport(item, "a .env file cannot hold a NUL byte or a byte order mark");
   if (/^[\w@%+=:,./-]+$/.test(text) && !text.startsWith("-") && !/^sep$/i.test(name)) return `${name}=${text}\n`;
   if (!/['\r]/.test(text)) return `${name}='${text}'\n`;
@@ -186,7 +179,7 @@ function envLine(item: ExportItem): string {
   return `${name}="${escaped}"\n`;
 }
 
-function treeOf(items: readonly ExportItem[], leafOf: (item: ExportItem) => Leaf): Tree {
+function checkPaths(items: readonly ExportItem[]): void {
   const root: Tree = new Map();
   for (const item of items) {
     const names = nameOf(item).split("/");
@@ -194,16 +187,16 @@ function treeOf(items: readonly ExportItem[], leafOf: (item: ExportItem) => Leaf
     const last = names.pop() ?? "";
     let tree = root;
     for (const name of names) {
-      const child = tree.get(name) ?? new Map<string, Tree>();
-      if (!(child instanceof Map))
+      const child: Tree | null = tree.getOrInsertComputed(name, () => new Map());
+      if (child === null)
         throw cannotExport(item, `its parent ${JSON.stringify(name)} is a key with a value of its own`);
-      tree.set(name, child);
       tree = child;
     }
     if (tree.has(last)) throw cannotExport(item, "it has both a value and keys below it");
-    tree.set(last, leafOf(item));
+    const reason = whyNotAPath(nameOf(item));
+    if (reason !== null) throw cannotExport(item, reason);
+    tree.set(last, null);
   }
-  return root;
 }
 
 function nameOf(item: ExportItem): string {
@@ -218,7 +211,7 @@ function textOf(item: ExportItem): string {
   return text;
 }
 
-function cannotExport({ key }: ExportItem, reason: string): ProaError {
+function cannotExport({ key }: Pick<ExportItem, "key">, reason: string): ProaError {
   return new ProaError("USAGE", `Cannot export ${escapeBytes(key)} in this format: ${escapeControls(reason)}`, {
     hint: "the default format, jsonl, holds every key",
   });

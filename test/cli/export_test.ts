@@ -36,9 +36,9 @@ test("a key with a lease that the format cannot hold fails the export, unless it
     const env = () => kv(["export", "--prefix", "web/", "--format", "env"]);
     await client.put("web/a", "1", { ttlMs: 600_000 });
     const { id } = await client.lease.grant({ ttlMs: 600_000, id: 0xabcdef012 });
-    await client.put(`web/eu/${id.toString(16)}`, "10.0.0.1:80", { lease: id });
+    await client.put(`web/eu/${id.toString(16)}`, "10.0.0.1:80\0", { lease: id });
     expect(await env()).toMatchObject({ status: 0, stdout: expect.stringContaining("a=1") });
-    await client.put("web/eu/c", "3", { ttlMs: 600_000 });
+    await client.put("web/eu/c", "\0", { ttlMs: 600_000 });
     expect(await env()).toMatchObject({ status: 2, stdout: "", stderr: expect.stringContaining("eu/c") });
   }));
 
@@ -220,12 +220,13 @@ test.skipIf(noTerminal !== null)(`export escapes control characters only on a te
     expect(await onTerminal("--format json -q")).toContain("ö\\u001b[2J\\u007f\\u009b\\u202e");
     await onTerminal("--format yaml");
     expect(await onTerminal("--format env --prefix a/")).toMatch(/A='ö\\x1b\[2J\\x7f[^]*redirect/);
-    expect(await onTerminal("--format env --prefix b/")).toContain("is not a variable name");
+    await client.put("b/\x9c", "1");
+    expect(await onTerminal("--format env --prefix b/")).toContain("also gives _");
     expect((await kv(["export", "--format", "env", "--prefix", "a/"])).stdout).toBe(`A='${value}'\n`);
   }),
 );
 
-test("an import restores the YAML of plain names and single lines, which the export does not read back", () => {
+test("an import restores the YAML of plain names and single lines", () => {
   const words = fc.constantFrom(..."a 0 7 1.10 0x1F 0o7 1e3 1_0 null true No y 2027-01-09 _ __proto__ kind".split(" "));
   const marks = fc.constantFrom(
     ...Array.from({ length: 95 }, (_, at) => String.fromCharCode(32 + at)),
@@ -235,7 +236,7 @@ test("an import restores the YAML of plain names and single lines, which the exp
   );
   const name = fc.array(words, { minLength: 1, maxLength: 3 }).map((parts) => parts.join("/"));
   const value = fc.array(fc.oneof(words, marks), { maxLength: 5 }).map((parts) => parts.join(""));
-  const property = fc.asyncProperty(fc.array(fc.tuple(name, value), { maxLength: 4 }), async (drawn) => {
+  const property = fc.property(fc.array(fc.tuple(name, value), { maxLength: 4 }), (drawn) => {
     const names = drawn.map(([each]) => each);
     const pairs = [...new Map(drawn)].filter(([each]) => !names.some((other) => other.startsWith(`${each}/`)));
     const items = pairs.map(([each, text]) => ({
@@ -243,9 +244,9 @@ test("an import restores the YAML of plain names and single lines, which the exp
       name: Buffer.from(each),
       value: Buffer.from(text),
     }));
-    const read = readYaml(await exportText(items, "yaml"), true).pairs;
+    const read = readYaml(exportText(items, "yaml"), true).pairs;
     const texts = read.map(({ command }) => [command.key, command.value].map((bytes) => Buffer.from(bytes).toString()));
     expect(texts.sort()).toEqual(pairs.sort());
   });
-  return fc.assert(property, { numRuns: 200, seed: 1 });
+  fc.assert(property, { numRuns: 200, seed: 1 });
 });

@@ -19,6 +19,9 @@ import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
+import { rangeOf } from "../../../src/client/keys/selection.ts";
+import { readTypes } from "../../../src/client/keys/types.ts";
+import type { TypedKeys } from "../../../src/lib/document.ts";
 import { isProtected } from "../../../src/client/leases/protected_keys.ts";
 import { jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { versionJson } from "../../../src/client/watch/event_json.ts";
@@ -60,7 +63,9 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
         hint: "check the prefix, or add --ignore-missing to write an empty export",
       });
   }
-  const scan = { items: withoutLocks(), prefix, revision };
+  const types = async (): ReturnType<Scan["types"]> =>
+    (found > 0 ? (await readTypes(client, rangeOf({ prefix }), { revision })).types : null) ?? new Map();
+  const scan = { items: withoutLocks(), prefix, revision, types };
   const { keys, omitted } = await (format === "jsonl"
     ? writeLines(scan, write)
     : writeDocument(scan, { format, path }, write, context));
@@ -88,6 +93,8 @@ interface Scan {
   readonly items: AsyncIterable<KeyValue>;
   readonly prefix: Uint8Array;
   readonly revision: number;
+  /** Call it after the last key. */
+  readonly types: () => Promise<TypedKeys["types"]>;
 }
 
 interface Written {
@@ -105,7 +112,7 @@ function formatOfPath(path: string): Format {
 }
 
 async function writeDocument(
-  { items, prefix }: Scan,
+  { items, prefix, types }: Scan,
   { format, path }: { readonly format: Exclude<Format, "jsonl">; readonly path: string },
   write: (text: string) => void,
   { runtime }: Context,
@@ -126,18 +133,21 @@ async function writeDocument(
       if (!isOptional) required.push(kept);
     } else if (!isOptional) throw documentTooLarge();
   }
-  const writeOnly = async (selected: readonly ExportItem[]): Promise<Written> => {
+  const recorded = format === "json" || format === "yaml" ? { prefix, types: await types() } : undefined;
+  const writeOnly = (selected: readonly ExportItem[]): Written => {
     if (format === "dir") exportDirectory(selected, path);
-    else write(await exportText(selected, format));
+    else write(exportText(selected, format, recorded));
     return { keys: selected.length, omitted: count - selected.length };
   };
   // A key that is named by its lease may be the candidate of an election, which must not prevent the export.
-  if (required.length === count || bytes.optional + bytes.required > bytesMax) return await writeOnly(required);
-  return await writeOnly(all).catch((error: unknown) => {
+  if (required.length === count || bytes.optional + bytes.required > bytesMax) return writeOnly(required);
+  try {
+    return writeOnly(all);
+  } catch (error) {
     if (error instanceof ProaError && (error.code === "USAGE" || error.code === "TOO_LARGE"))
       return writeOnly(required);
     throw error;
-  });
+  }
 }
 
 async function writeLines({ items, prefix, revision }: Scan, write: (text: string) => void): Promise<Written> {

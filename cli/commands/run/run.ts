@@ -8,6 +8,7 @@ import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { burstGapMs, ChangePacer } from "../../process/change_pacer.ts";
 import { Supervisor, variableBytesMax } from "../../process/supervisor.ts";
+import { isReservedVariable, variableNameOf } from "../../process/variable_names.ts";
 import type { RequestOf } from "../index.ts";
 import { HistoryPin } from "../../../src/client/history_pin.ts";
 import { mirror } from "../../../src/client/watch/mirror.ts";
@@ -183,9 +184,6 @@ class Program {
   }
 }
 
-/** Variables that select the code to run, or that the shell resets. A key such as app/path must not set one by accident. */
-const reservedVariables = /^(?:PATH|PWD|IFS|BASH_ENV|LD_(?:PRELOAD|LIBRARY_PATH|AUDIT)|DYLD_\w+)$/;
-
 /** Throws USAGE, naming a key that cannot be a variable. */
 function variablesOf(
   items: readonly KeyValue[],
@@ -198,13 +196,9 @@ function variablesOf(
     const invalid = (reason: string): ProaError =>
       new ProaError("USAGE", `Cannot pass ${escapeBytes(key)} as a variable: ${reason}`);
     if (value.length === 0 && key.at(-1) === 0x2f) continue; // a directory marker
-    const words = Buffer.from(key).toString().slice(prefix.length).replace(/^\//, "").replace(/\W/gu, "_");
-    if (words === "") throw invalid("no name is left without the prefix");
-    const name = (envPrefix + (keepCase ? words : words.toUpperCase())).replace(/^\d/, "_$&");
-    // Such a variable could send the program's own commands to another space or cluster.
-    const isOfProa = name.startsWith("PROA_") && !envPrefix.startsWith("PROA_");
-    if (isOfProa || reservedVariables.test(name))
-      throw invalid(`${name} is reserved; rename the key, or use --env-prefix`);
+    const name = variableNameOf(Buffer.from(key).toString().slice(prefix.length), { envPrefix, keepCase });
+    if (name === "") throw invalid("no name is left without the prefix");
+    if (isReservedVariable(name, envPrefix)) throw invalid(`${name} is reserved; rename the key, or use --env-prefix`);
     const other = keys.get(name);
     if (other !== undefined) throw invalid(`${escapeBytes(other)} also gives ${name}`);
     if (name.length + value.length > variableBytesMax)
