@@ -21,7 +21,8 @@ export const watchCommand = command({
     "variables PROA_EVENT, PROA_REVISION, PROA_KEY_FILE and PROA_VALUE_FILE. If the change has an author, the JSON and PROA_AUTHOR name it. PROA_KEY and PROA_VALUE are set if " +
     "they fit in a variable. If the command still fails after --retries, watch exits with 7. Signals are " +
     "forwarded, and the command is killed if watch is killed. --timeout ends both, with exit status 124. " +
-    "--write keeps a file equal to the key, or a directory equal to --prefix. --exec then runs after each batch of " +
+    "--write keeps a file equal to the key, or a directory equal to --prefix. If the path ends in .json, .yaml or .yml " +
+    "and is no directory, it is one file with the typed document of --prefix. --exec then runs after each batch of " +
     "changed files, and --count counts batches. A burst of changes is collected for up to 5 s, and a retry uses the current keys.",
   args: { key: optional(text, "one key; omit it for a range, or for everything") },
   options: {
@@ -34,11 +35,11 @@ export const watchCommand = command({
     prev: flag("include the previous value"),
     count: option("number", integer(1), "end after this many events"),
     cursor: option("path", text, "save the position in this file, and resume from it"),
-    write: option("path", pathText, "keep this file, or with --prefix this directory, current"),
+    write: option("path", pathText, "keep this file, or with --prefix this directory or JSON or YAML file, current"),
     exec: option("command", text, "run this for each event instead of printing it; with --write, after files change"),
     retries: optionOr("number", integer(0), "0", "with --exec: how often to retry a failed command"),
     retryPause: option("duration", duration, "with --retries: how long to wait before each try", { defaultText: "1s" }),
-    allowEmpty: flag("with --write and --count 1: succeed even if the prefix has no keys"),
+    allowEmpty: flag("with --write: accept a prefix without keys, as an empty document or for --count 1"),
     allowEmptyPrefix,
     allowUnseparatedPrefix,
     keyEncoding,
@@ -58,6 +59,7 @@ export const watchCommand = command({
       command: "proa kv watch --prefix jobs/ --only put --cursor ./jobs.cursor --exec './run-job'",
       description: "run a command at least once for each put, across restarts",
     },
+    { command: "proa kv watch --prefix app/ --write app.json", description: "keep one typed document current" },
     {
       command: "proa kv watch --prefix nginx/ --write /etc/nginx/conf.d --exec 'nginx -s reload'",
       description: "keep files current, and reload after each change",
