@@ -30,6 +30,8 @@ export type {
 export type { Admin, MemberChangeOptions, MemberReference, SpaceRemovalOptions, SpaceVoters } from "./client/admin.ts";
 export type { Conflict } from "./client/apply/conflicts.ts";
 export type { ApplyConflict, ApplyOptions, ApplyResult, HotfixOptions } from "./client/apply/from_object.ts";
+export type { Deployment, RollbackOptions, RollbackResult } from "./client/apply/deployment_calls.ts";
+export type { DeploymentStatus } from "./client/keys/deployments.ts";
 export type { UndoOptions } from "./client/apply/undo.ts";
 export type { Json as ApiJson } from "./api/types.ts";
 export type { NodeReport } from "./api/node_status.ts";

@@ -83,6 +83,13 @@ import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
 import { type Update, View } from "./views/view.ts";
+import {
+  type Deployment,
+  deploymentsIn,
+  rollBack,
+  type RollbackOptions,
+  type RollbackResult,
+} from "./apply/deployment_calls.ts";
 import { Admin, runOverHttp } from "./admin.ts";
 import { ClusterChoice } from "./cluster_choice.ts";
 import { HttpClient, type HttpClientOptions } from "./http/client.ts";
@@ -277,6 +284,20 @@ export class Client {
   apply(prefix: string, values: object, options: ApplyOptions & HotfixOptions): Promise<ApplyResult | ApplyConflict>;
   apply(prefix: string, values: object, options: ApplyOptions = {}): Promise<ApplyResult | ApplyConflict> {
     return applyObject({ client: this, clock: this.clock }, prefix, values, options);
+  }
+
+  /** The kept deployments of every prefix that contains `prefix` or lies within it, newest first. Each is an apply that has written. */
+  deployments(prefix: string, options: CallOptions = {}): Promise<readonly Deployment[]> {
+    return deploymentsIn(this, prefix, options);
+  }
+
+  /**
+   * Restores the keys and types of an earlier deployment of `prefix` in one revision, or changes nothing. Each call goes one
+   * deployment further back, unless `deployment` names one. To the next apply, the restored keys are hotfixes. Rejects with
+   * NOT_FOUND if the deployment is not kept, and with PRECONDITION_FAILED if it would take back a hotfix.
+   */
+  rollback(prefix: string, options: RollbackOptions = {}): Promise<RollbackResult> {
+    return rollBack({ client: this, clock: this.clock }, prefix, options);
   }
 
   /** Reads one page of a key's retained versions, newest first. */

@@ -1,10 +1,12 @@
 /** Reads who has last written a key, and whether that write was part of a deployment. */
 import { ProaError } from "../lib/errors.ts";
-import { compareBytes } from "../lib/key_order.ts";
-import { displayKey, lacksSeparator } from "../lib/key_text.ts";
+import { compareBytes, successor } from "../lib/key_order.ts";
+import { displayKey } from "../lib/key_text.ts";
 import { type LastWrite, readLastWriteResponse, writeLastWriteQuery } from "../wire/mod.ts";
 import type { CallOptions, OperationRunner, ReadOptions } from "./calls.ts";
+import { covers, type DeployedPrefix, numberAt, numbered } from "./keys/deployments.ts";
 import { getOperation } from "./keys/operations.ts";
+import { readDeployments } from "./keys/types.ts";
 import type { Operation } from "./operation.ts";
 
 export type LastWriteOptions = CallOptions & Pick<ReadOptions, "revision">;
@@ -15,7 +17,6 @@ export interface StoredKeys {
   readonly keys: readonly { readonly key: Uint8Array; readonly modRevision: number }[];
 }
 
-const utf8 = new TextDecoder();
 const concurrentQueriesMax = 1024;
 /** The usual size of a response. Bytes. */
 const responseBytes = 256;
@@ -24,42 +25,46 @@ const undoneWritesMax = 64;
 
 /**
  * The items whose keys were last written outside of a deployment, and differ from what the last deployment left. A deployment
- * that covered a deleted key has left that key missing, because it would otherwise have added the key.
+ * that is newer than the delete of one of its keys has left that key missing, because it would otherwise have added the key.
  */
 export async function withHotfix<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
-  stored: StoredKeys,
+  { revision }: Pick<StoredKeys, "revision">,
   options: LastWriteOptions,
 ): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
   const found = await withLastWrite(store, items, options, async (write, key) => {
     return isUndeployed(write) && !(await isUndone(store, { key, write }, options));
   });
-  const oldestDelete = found.reduce(
-    (min, { write }) => (write.isDelete ? Math.min(min, write.modRevision) : min),
-    Infinity,
-  );
-  const newer = stored.keys.filter(({ modRevision }) => modRevision > oldestDelete);
-  const deployed = await deployedRevisions(store, { ...stored, keys: newer }, options);
-  const covered = [...foldersByRevision(newer.filter(({ modRevision }) => deployed.has(modRevision)))];
-  const isAccepted = (key: string, { modRevision }: LastWrite): boolean =>
-    covered.some(([revision, folder]) => revision > modRevision && key.startsWith(folder));
-  return found.filter(({ item, write }) => !write.isDelete || !isAccepted(utf8.decode(item.key), write));
+  const deletes = found.flatMap(({ item, write }) => (write.isDelete ? item : []));
+  const prefixes = await deploymentsAround(store, deletes, options);
+  const isAccepted = (key: Uint8Array, { modRevision }: LastWrite): boolean =>
+    prefixes.some((one) => covers(one, key) && (numbered(one, numberAt(one, revision))?.revision ?? 0) > modRevision);
+  return found.filter(({ item, write }) => !write.isDelete || !isAccepted(item.key, write));
 }
 
-/**
- * For each revision, the longest prefix of its keys that ends with a separator. The log does not record the prefix of a
- * deployment, but the deployment covered at least this one.
- */
-function foldersByRevision(keys: StoredKeys["keys"]): ReadonlyMap<number, string> {
-  const folders = new Map<number, string>();
-  for (const { key, modRevision } of keys) {
-    const name = utf8.decode(key);
-    let folder = folders.get(modRevision) ?? name;
-    while (!name.startsWith(folder) || lacksSeparator(folder)) folder = folder.slice(0, -1);
-    folders.set(modRevision, folder);
-  }
-  return folders;
+/** The items whose keys were last written by a rollback that was no part of a deployment. */
+export async function withRollback<Item extends { readonly key: Uint8Array }>(
+  store: OperationRunner,
+  items: readonly Item[],
+  options: LastWriteOptions,
+): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
+  const records = (await deploymentsAround(store, items, options)).flatMap(({ deployments }) => deployments);
+  const revisions = new Set(records.flatMap(({ isRollback, revision }) => (isRollback ? revision : [])));
+  if (revisions.size === 0) return [];
+  return withLastWrite(store, items, options, (write) => isUndeployed(write) && revisions.has(write.modRevision));
+}
+
+async function deploymentsAround(
+  store: OperationRunner,
+  items: readonly { readonly key: Uint8Array }[],
+  { revision: _, ...options }: LastWriteOptions,
+): Promise<readonly DeployedPrefix[]> {
+  const keys = items.map(({ key }) => key).sort(compareBytes);
+  const [start, last] = [keys[0], keys.at(-1)];
+  return start === undefined || last === undefined
+    ? []
+    : readDeployments(store, { start, end: successor(last) }, options);
 }
 
 /** Those revisions of the keys that are deployments. */
@@ -76,7 +81,7 @@ export async function deployedRevisions(
 }
 
 /** The items whose last write satisfies `isWanted`. */
-async function withLastWrite<Item extends { readonly key: Uint8Array }>(
+export async function withLastWrite<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
   options: LastWriteOptions,

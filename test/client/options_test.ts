@@ -12,6 +12,7 @@ import { withSingleNode } from "../cluster/single_node.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const ignore = () => undefined;
+const unlessHotfix = (error) => (error.reason === "hotfix" ? null : Promise.reject(error));
 
 /** No value of these changes what a write does to the store, unless the call takes the option. */
 const harmless = {
@@ -19,7 +20,7 @@ const harmless = {
   ...{ ca: "x", cert: "x", mode: "x", clientCertificates: "x", key: "x", start: 1 },
   ...{ large: true, allowEmpty: true, allowAnyPrefix: true, allowShrink: true, force: true, consistency: "stale" },
   ...{ keysOnly: true, times: true, values: true, initial: true, previous: true, progress: true, shared: true },
-  ...{ id: 77, name: "x", value: "x", command: "x", atomic: true, asDeployment: true },
+  ...{ id: 77, name: "x", value: "x", command: "x", atomic: true, asDeployment: true, deployment: 1 },
   ...{ onConnectionChange: ignore, onRenewed: ignore, onWaiting: ignore },
   ...{ onChange: ignore, onInvalid: ignore, onUndoFailed: ignore, recipients: ["x"], recipient: "x" },
 };
@@ -72,6 +73,11 @@ function writesOf({ client, applied, kept, lock, registration }) {
     update: [(o) => client.update("k/a", () => "2", o), ["message"], named],
     incr: [(o) => client.incr("k/a", 1, o), ["requestId"], named],
     apply: [(o) => client.apply("k/", { a: "2" }, o), applyOptions, ["wait", "holders", "author"]],
+    rollback: [
+      (o) => client.rollback("k/", o).catch(unlessHotfix),
+      ["dryRun", "failOnHotfix", "message"],
+      [...ranged, "author"],
+    ],
     undo: [(o) => applied.undo(o), ["message"], [...ranged, "requestId", "author"]],
     lock: [(o) => client.lock("l", o), ["ttlMs", "holders"], locking],
     tryLock: [(o) => client.tryLock("l", o), ["ttlMs", "holders"], [...locking, "wait"]],
@@ -143,7 +149,7 @@ function writesOf({ client, applied, kept, lock, registration }) {
 
 /** The methods that write nothing, take no options, or are internal. */
 const otherMethods = {
-  "": "get history range scan watch mirror waitFor locks election prefix json revision close run pinned revisionAt overHttp httpClient",
+  "": "get history deployments range scan watch mirror waitFor locks election prefix json revision close run pinned revisionAt overHttp httpClient",
   "view.": "prefix json object get entry entries follow full statesOf entryOf",
   "lease.": "timeToLive list",
   "admin.":
@@ -153,7 +159,8 @@ const otherMethods = {
 
 async function fixtureOf(client) {
   await client.deleteRange({});
-  const applied = await client.apply("k/", { a: "1" }, { failOnHotfix: false });
+  await client.apply("k/", { a: "0" }, { failOnHotfix: false });
+  const applied = await client.apply("k/", { a: "1" });
   const kept = await client.lease.keepAlive((await client.lease.grant({ ttlMs: 60_000 })).id);
   return { client, applied, kept };
 }

@@ -10,7 +10,7 @@ import type { Supervisor } from "../../process/supervisor.ts";
 import type { RequestOf } from "../index.ts";
 import { reportRefusedHotfixes } from "./apply_hotfixes.ts";
 import { blankRefusalOf, noteOmissions, omissionRefusalOf, readInputs, warnOfReplacements } from "./apply_input.ts";
-import { reportApply } from "./apply_report.ts";
+import { differenceCount, reportApply } from "./apply_report.ts";
 import { kvCommand } from "./hints.ts";
 import { isSkipped } from "./import_leases.ts";
 import { prefixBytes } from "./import_source.ts";
@@ -57,6 +57,7 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
   const wanted = {
     prefix,
     puts,
+    nulls: merged.nulls(),
     kept: pairs.filter(isSkipped).map(({ command }) => command.key),
     ifRevision: request.ifRev ?? null,
     dryRun: request.dryRun,
@@ -90,7 +91,7 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
   };
   if (check !== null) {
     const { adoptAfterCheck, checkApply } = await import("./apply_check.ts");
-    const revision = outcome.kind === "unlisted" || outcome.plan.changes.length > 0 ? outcome.revision : null;
+    const revision = outcome.kind === "unlisted" || differenceCount(outcome.plan) > 0 ? outcome.revision : null;
     const applied = { client, pin, prefix: request.prefix, revision, report };
     await checkApply(applied, check, context);
     if (!request.noAdopt) await adoptAfterCheck(applied, wanted, context);
@@ -98,11 +99,11 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
   }
   await report();
   if (outcome.kind === "unlisted") return;
-  const { changes, skipped } = outcome.plan;
+  const { skipped } = outcome.plan;
   // A drift check reports every difference alike, unless it has asked to fail on a hotfix.
   if (outcome.kind === "refused" && (!request.exitCode || request.failOnHotfix === true))
     throw errorOf(outcome, request);
-  const length = changes.length + skipped.filter(({ reason }) => reason !== "if_absent").length;
+  const length = differenceCount(outcome.plan) + skipped.filter(({ reason }) => reason !== "if_absent").length;
   if (request.exitCode && length > 0)
     throw new ProaError("CHECK_FAILED", `${length === 1 ? "1 key differs" : `${length} keys differ`} from the input`);
 }

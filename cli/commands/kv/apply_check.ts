@@ -5,6 +5,7 @@ import { err, warn } from "../../output/output.ts";
 import { errorReport } from "../../output/error_report.ts";
 import type { Supervisor } from "../../process/supervisor.ts";
 import { reportHotfixes } from "./apply_hotfixes.ts";
+import { differenceCount } from "./apply_report.ts";
 import { kvCommand } from "./hints.ts";
 import { applyKeys, type ApplyRequest } from "../../../src/client/apply/apply.ts";
 import type { Plan } from "../../../src/client/apply/plan.ts";
@@ -71,9 +72,10 @@ export async function adoptAfterCheck(
     ifRevision: null,
     requestId: null,
     noAdopt: false,
+    noDeployment: revision !== null,
     message: revision === null ? applied.message : "Adopt the hotfixes that the input keeps",
-    refusalOf: ({ changes }: Plan): Refusal | null =>
-      changes.length === 0 ? null : { reason: "hotfix", problem: "keys were changed during the check" },
+    refusalOf: (plan: Plan): Refusal | null =>
+      differenceCount(plan) === 0 ? null : { reason: "hotfix", problem: "keys were changed during the check" },
   };
   try {
     const outcome = await applyKeys({ store: client, clock: systemPlatform.clock }, request, pin.add({}));

@@ -11,7 +11,7 @@ import { kvCommand } from "./hints.ts";
 import { countDropped, isSkipped, noteDropped } from "./import_leases.ts";
 import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import type { ReviewedPlan } from "../../../src/client/apply/apply.ts";
-import type { KeyFate } from "../../../src/client/apply/plan.ts";
+import type { KeyFate, Plan } from "../../../src/client/apply/plan.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyBytes, keyText } from "../../../src/wire/mod.ts";
@@ -19,6 +19,7 @@ import { keyBytes, keyText } from "../../../src/wire/mod.ts";
 interface Applied extends ReviewedPlan {
   readonly kind: "done" | "refused";
   readonly revision: number;
+  readonly deployment?: number;
   readonly client: Client;
   readonly pairs: readonly Pair[];
   readonly input: ApplyInput;
@@ -36,13 +37,13 @@ const concurrentGetsMax = 128;
 const noValue = new Uint8Array();
 
 export async function reportApply(applied: Applied, shown: Shown, context: Context): Promise<void> {
-  const { revision, plan, input } = applied;
+  const { revision, deployment, plan, input } = applied;
   const { prefix, dryRun, values } = shown;
   const { output } = context;
   const count = (fate: KeyFate): number => plan.keys.filter((key) => key.fate === fate).length;
   const counts = { added: count("added"), changed: count("changed"), deleted: count("deleted") };
   const unchanged = count("unchanged");
-  const hasWritten = !dryRun && plan.changes.length > 0;
+  const hasWritten = !dryRun && differenceCount(plan) > 0;
   const mark = shown.check === undefined ? [] : ["--as-deployment"];
   const revert = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision, ...mark]);
   const undo = hasWritten ? connectedText(revert, context) : undefined;
@@ -68,21 +69,37 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
   if (output.mode !== "table") {
     const skipped = plan.skipped.map(({ key, reason }) => ({ ...jsonBytes("key", key), reason }));
     const from = input.layers[0]?.source.form;
-    const result = { dry_run: dryRun, from, revision, ...counts, unchanged, changes: listed, skipped, undo };
+    const result = {
+      dry_run: dryRun,
+      from,
+      revision,
+      deployment,
+      ...counts,
+      unchanged,
+      changes: listed,
+      skipped,
+      undo,
+    };
     return out(jsonLine({ ...result, ...hotfixesJson(applied), ...sourcesJson(applied) }));
   }
   const { added, changed, deleted } = counts;
   const unwritable = plan.skipped.filter(({ reason }) => reason !== "if_absent").length;
   const blocked = unwritable === 0 ? "" : `, cannot write ${unwritable}`;
-  if (plan.changes.length + unwritable === 0) out(`no changes rev=${revision}\n`);
-  else if (dryRun) out(`would add ${added}, change ${changed}, delete ${deleted}${blocked} rev=${revision}\n`);
-  else out(`added ${added}, changed ${changed}, deleted ${deleted} rev=${revision}\nundo: ${undo}\n`);
-  if (dryRun && plan.changes.length > 0 && applied.kind === "done")
+  const end = `rev=${revision}${deployment === undefined ? "" : ` deployment=${deployment}`}\n`;
+  if (differenceCount(plan) + unwritable === 0) out(`no changes ${end}`);
+  else if (dryRun) out(`would add ${added}, change ${changed}, delete ${deleted}${blocked} ${end}`);
+  else out(`added ${added}, changed ${changed}, deleted ${deleted} ${end}undo: ${undo}\n`);
+  if (dryRun && differenceCount(plan) > 0 && applied.kind === "done")
     output.note(`to apply this plan, replace --dry-run by --if-rev ${revision}`);
 }
 
-async function* changesOf(
-  { plan, client }: Applied,
+/** The number of keys and nulls that a plan changes. */
+export function differenceCount({ changes, nullChanges }: Plan): number {
+  return changes.length + nullChanges.length;
+}
+
+export async function* changesOf(
+  { plan, client }: Pick<Applied, "plan" | "client">,
   hasValues: boolean,
 ): AsyncGenerator<readonly Change[], void, void> {
   for (let start = 0; start < plan.changes.length; start += concurrentGetsMax) {

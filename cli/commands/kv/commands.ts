@@ -1,5 +1,5 @@
 /** `proa kv`: reading and writing keys. */
-import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
+import { command, flag, option, optional, optionOr, repeatable, required } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { allowEmptyPrefix } from "../../input/prefix_checks.ts";
@@ -256,9 +256,10 @@ const history = command({
   description:
     "For a key, prints the revision, put or del, and the value of each retained version, newest first. A terminal " +
     "and --json also show the second, the author and the message of each write, if they are known. With --prefix or --diff, " +
-    "prints each revision with its time, its author, its message, its keys and the command that undoes it. In a pipe, --prefix " +
-    "prints a line for each change: the revision, the time, the author, put or del, the key and that command, " +
-    "separated by tabs. Cluster settings control how much history is retained (proa cluster set). Exits with 5 if " +
+    "prints each revision with its time, its author, its message and its keys, and marks deployments and rollbacks. In a pipe, --prefix " +
+    "prints a line for each change: the revision, the time, the author, put or del, the key and the command that undoes the revision, " +
+    "separated by tabs. With --deployments, the fields are the number, the status, the revision, the time, the author, the prefix " +
+    "and the message. Cluster settings control how much history is retained (proa cluster set). Exits with 5 if " +
     "there is none.",
   args: { key: optional(text, "the key; omit it with --prefix") },
   options: {
@@ -271,6 +272,7 @@ const history = command({
     until: option("time", revisionOrMoment, "only up to this time or revision"),
     author: option("user", text, "only the changes of this user; lease:expiry selects expired leases"),
     diff: flag("show how the values changed"),
+    deployments: flag("list only the kept deployments, one line each"),
     limit: option("number", integer(1, 0xffff_ffff), "at most this many revisions; prints a note if there are more"),
     below: option("revision", integer(1), "only versions older than this revision"),
     consistency,
@@ -281,6 +283,7 @@ const history = command({
     { command: "proa kv history greeting --limit 1", description: "the latest put or delete" },
     { command: "proa kv history greeting --json", description: "with values, versions, times and authors" },
     { command: "proa kv history --prefix app/ --limit 20", description: "the last 20 changes under app/" },
+    { command: "proa kv history --prefix app/ --deployments", description: "the applies that can be restored" },
     { command: "proa kv history --prefix app/ --since 1h --diff", description: "what changed in the last hour" },
     { command: "proa kv history --prefix '' --author ada", description: "everything that one user changed" },
   ],
@@ -340,7 +343,9 @@ const span = {
   prefix: prefixOption("all keys with this prefix"),
   start: option("key", text, "the first key of a range"),
   end: option("key", text, "the end of a range, exclusive"),
-  rev: option("revision", revisionNumber, "the older revision", { defaultText: "for one key, its previous version" }),
+  rev: option("revision", revisionNumber, "the older revision", {
+    defaultText: "the previous version of a key, or the previous deployment of a prefix",
+  }),
   at: atOption("instead of --rev"),
   until: option("revision", revisionOrMoment, "the newer revision, or a time as for --at", {
     defaultText: "the current revision",
@@ -354,13 +359,24 @@ const diff = command({
   readsOnly: true,
   negativeAnswers: ["CHECK_FAILED"],
   inSpace: true,
-  summary: "Show what changed since a revision or a time",
+  summary: "Show what changed since a deployment, a revision or a time",
   description:
     "Marks added keys with +, changed keys with ~ and deleted keys with -. Exits with 5 if the history does not reach back that far.",
   args: { key: keyOrRange },
-  options: { ...span, keysOnly: flag("omit the values"), exitCode: flag("exit with 7 if there are differences") },
+  options: {
+    ...span,
+    deployment: repeatable(
+      "number",
+      integer(1),
+      "instead of --rev, a deployment of --prefix; a second one is instead of --until",
+    ),
+    keysOnly: flag("omit the values"),
+    exitCode: flag("exit with 7 if there are differences"),
+  },
   examples: [
     { command: "proa kv diff app/port", description: "the last change of a key" },
+    { command: "proa kv diff --prefix app/", description: "the changes since the previous deployment" },
+    { command: "proa kv diff --prefix app/ --deployment 3 --deployment 5", description: "from deployment 3 to 5" },
     { command: "proa kv diff --prefix app/ --rev 41", description: "all changes under app/ since revision 41" },
     { command: "proa kv diff --prefix app/ --at 1h --until 30m", description: "the changes of half an hour" },
   ],
@@ -370,9 +386,10 @@ const revert = command({
   path: ["kv", "revert"],
   readsThenWrites: true,
   inSpace: true,
-  summary: "Restore keys to an earlier revision or time",
+  summary: "Restore keys to an earlier deployment, revision or time",
   description:
     "Undoes the changes that kv diff shows, by new writes: restores old values and deletes added keys. " +
+    "With only --prefix, restores the deployment that the one in effect has replaced, and exits with 6 if that would take back a hotfix. " +
     "All or nothing: if a key has been given another value after --until, exits with 6 and writes nothing. " +
     "The keys of locks, and keys whose old lease has ended, are listed and left alone. " +
     "One revision holds up to 10,000 keys and 7.5 MiB. Exits with 5 if no key matches at either revision. " +
@@ -380,6 +397,8 @@ const revert = command({
   args: { key: keyOrRange },
   options: {
     ...span,
+    deployment: option("number", integer(1), "instead of --rev, a deployment of --prefix that kv history lists"),
+    noFailOnHotfix: flag("restore a deployment also over hotfixes"),
     atomic: flag("revert all keys in one revision, or none; this is the default"),
     noAtomic: flag("revert the keys that can be reverted, in several revisions if necessary; exit 6 if a key remains"),
     ignoreMissing: flag("exit with 0 when no key matches"),
@@ -393,6 +412,11 @@ const revert = command({
   timeLimit: "step",
   examples: [
     { command: "proa kv revert app/port", description: "undo the last put or delete of a key" },
+    {
+      command: "proa kv revert --prefix app/",
+      description: "restore the previous deployment; again, the one before it",
+    },
+    { command: "proa kv revert --prefix app/ --deployment 3", description: "restore deployment 3" },
     { command: "proa kv revert --prefix app/ --at 2m", description: "undo the last two minutes under app/" },
     { command: "proa kv revert --prefix app/ --rev 41", description: "make app/ what it was at revision 41" },
     {

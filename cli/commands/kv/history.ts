@@ -10,7 +10,8 @@ import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { kvCommand, meantPrefix } from "./hints.ts";
-import { authorText, type HistoryFilters, type HistoryRequest, printRevisions } from "./history_revisions.ts";
+import { printDeployments } from "./history_deployments.ts";
+import { type HistoryFilters, type HistoryRequest, printRevisions } from "./history_revisions.ts";
 import { chosenRevision } from "./revision_at.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
@@ -18,7 +19,7 @@ import { keyHistory } from "../../../src/client/http/kv_requests.ts";
 import { type Hint, proa, ProaError } from "../../../src/lib/errors.ts";
 import { momentText } from "../../../src/lib/moment.ts";
 import { joinPages, pageLimit, pagesOf } from "../../../src/lib/pages.ts";
-import { messageText } from "./writers.ts";
+import { authorText, messageText } from "./writers.ts";
 
 type Version = Json<"history">["versions"][number];
 
@@ -32,6 +33,7 @@ export async function history(typed: RequestOf<"kv history">, context: Context):
   if (request.author === "") throw usageError("kv history", "--author is empty");
   const keyBytes = key === undefined ? null : parseKey({ text: key, encoding, verb: "history" });
   const filters = await filtersOf(request, context);
+  if (request.deployments) return printDeployments(request, filters, context);
   if (keyBytes !== null && !request.diff) return printVersions(keyBytes, request, filters, context);
   const { count, compactedRevision } = await printRevisions(request, filters, context);
   if (count === 0) throw emptyError(request, compactedRevision);

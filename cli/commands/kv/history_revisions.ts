@@ -1,25 +1,34 @@
 /** Prints the history by revision, for `proa kv history --prefix` and `--diff`. */
 import { clientOf } from "../../client/client.ts";
-import { connectorOf } from "../../client/suggested_commands.ts";
+import { libraryClient } from "../../client/library.ts";
+import { connectedText, connectorOf } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
-import { escapeBytes, escapeText } from "../../output/escape.ts";
+import { escapeBytes } from "../../output/escape.ts";
 import { localTimeText } from "../../output/local_time.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import type { WithPrefix } from "../../parser/key_prefix.ts";
 import type { RequestOf } from "../index.ts";
 import { type Change, changeText } from "./changes.ts";
 import { kvCommand, typedKey, type TypedKeys } from "./hints.ts";
+import { statusTexts } from "./history_deployments.ts";
 import { keyOrRange } from "./range.ts";
 import type { Json, QueryInput } from "../../../src/api/types.ts";
 import { rangeHistory, revisionAt } from "../../../src/client/http/kv_requests.ts";
+import {
+  type DeploymentStatus,
+  listDeployments,
+  numbered,
+  previousNumber,
+} from "../../../src/client/keys/deployments.ts";
+import { readDeployments } from "../../../src/client/keys/types.ts";
 import { commandsIn } from "../../../src/lib/connected_command.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { nullIfFailed, ProaError } from "../../../src/lib/errors.ts";
 import { compareBytes, prefixEnd, successor } from "../../../src/lib/key_order.ts";
-import { bytesOfJson } from "../../../src/lib/key_text.ts";
+import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { quoteLine, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
-import { messageText } from "./writers.ts";
+import { authorText, messageText } from "./writers.ts";
 
 export type HistoryRequest = WithPrefix<RequestOf<"kv history">>;
 
@@ -41,6 +50,17 @@ interface Listing {
   below: number | null;
 }
 
+/** What the records of the deployed prefixes say about a revision. */
+interface Mark {
+  readonly prefix: Uint8Array;
+  readonly keys: TypedKeys;
+  readonly number: number;
+  /** Null for a rollback to the deployment `number`. */
+  readonly status: DeploymentStatus | null;
+  /** For the newest record of a prefix: the kept deployment that it has replaced. */
+  readonly replaced: number | null;
+}
+
 /** Returns the number of revisions, and prints nothing if there are none. */
 export async function printRevisions(
   request: HistoryRequest,
@@ -49,25 +69,39 @@ export async function printRevisions(
 ): Promise<{ readonly count: number; readonly compactedRevision: number }> {
   const { output } = context;
   const listing: Listing = { revision: 0, compactedRevision: 0, below: null };
-  const isGrouped = request.diff || stdoutIsTerminal();
+  const isTerminal = stdoutIsTerminal();
+  const isGrouped = request.diff || isTerminal;
   const collected: object[] = [];
   const undoOf = undoCommands(context);
   let count = 0;
   let hasMessages = false;
+  let oldest = Infinity;
+  let marks: ReadonlyMap<number, Mark> | undefined;
   for await (const revisions of revisionsOf(request, filters, listing, context)) {
-    const undone: TypedKeys[] = [];
-    for (const { revision, deployment } of revisions)
-      undone.push(deployment === true ? await keysOfApply(revision, request, context) : request);
-    const texts = revisions.map((entry, at) => {
-      const undo = undoOf(undone[at] ?? request, entry.revision);
-      const separator = count++ === 0 ? "" : "\n";
-      if (output.mode === "jsonl") return jsonLine({ ...entry, undo });
-      if (output.mode === "table")
-        return isGrouped ? separator + groupText(entry, undo, request.diff, context) : changeLines(entry, undo);
-      collected.push({ ...entry, undo });
-      return "";
-    });
+    marks ??= await marksOf(request, context); // after the first page, so no listed deployment is newer
+    const texts: string[] = [];
+    for (const entry of revisions) {
+      const { revision, deployment } = entry;
+      const mark = marks.get(revision);
+      const isFirst = count++ === 0;
+      const undo = async (): Promise<string> =>
+        undoOf(mark?.keys ?? (deployment === true ? await keysOfApply(revision, request, context) : request), revision);
+      if (output.mode !== "table") {
+        const json = { ...entry, ...(mark && markJson(mark)), undo: await undo() };
+        if (output.mode === "jsonl") texts.push(jsonLine(json));
+        else collected.push(json);
+      } else if (!isGrouped) texts.push(changeLines(entry, await undo()));
+      else {
+        // At a terminal, one command shows the form of all.
+        const shown = !isTerminal ? await undo() : isFirst ? (restoreCommand(mark, context) ?? (await undo())) : null;
+        texts.push(
+          (isFirst ? "" : "\n") +
+            groupText(entry, { label: mark && markText(mark, request), undo: shown }, request.diff, context),
+        );
+      }
+    }
     out(texts.join(""));
+    oldest = revisions.at(-1)?.revision ?? oldest;
     hasMessages ||= revisions.some(({ message }) => message !== undefined);
   }
   if (hasMessages && !isGrouped)
@@ -79,8 +113,42 @@ export async function printRevisions(
     out(jsonLine({ revision, compacted_revision: compactedRevision, revisions: collected, ...end }));
   else if (below !== null) output.note(`older changes may follow: continue with --below ${below}`);
   else if (await reachesCompacted(request, compactedRevision, context))
-    output.note(`the changes up to revision ${compactedRevision} are compacted`);
+    output.note(
+      `the ${oldest <= compactedRevision ? "other " : ""}changes up to revision ${compactedRevision} are compacted`,
+    );
   return { count, compactedRevision };
+}
+
+async function marksOf(request: HistoryRequest, context: Context): Promise<ReadonlyMap<number, Mark>> {
+  using client = libraryClient(context);
+  const prefixes = await readDeployments(client, rangeOf(request), { consistency: request.consistency });
+  const statuses = new Map(listDeployments(prefixes).map(({ revision, status }) => [revision, status]));
+  const marks = new Map<number, Mark>();
+  for (const deployed of prefixes) {
+    const { key, ...encoding } = typedKey(deployed.prefix);
+    const keys = { prefix: key, ...encoding };
+    for (const [at, { revision, number, isRollback }] of deployed.deployments.entries()) {
+      const replaced = at === 0 && !isRollback ? (numbered(deployed, previousNumber(deployed))?.number ?? null) : null;
+      marks.set(revision, { prefix: deployed.prefix, keys, number, status: statuses.get(revision) ?? null, replaced });
+    }
+  }
+  return marks;
+}
+
+function markJson({ prefix, number, status }: Mark): object {
+  const fields = status === null ? { restores: number } : { deployment_number: number, deployment_status: status };
+  return { ...fields, ...jsonBytes("deployment_prefix", prefix) };
+}
+
+function markText({ prefix, number, status }: Mark, request: HistoryRequest): string {
+  const isListed = request.key === undefined && compareBytes(prefix, rangeOf(request).start) === 0;
+  const name = `deployment ${number}${isListed ? "" : ` of ${escapeBytes(prefix)}`}`;
+  return status === null ? `rollback to ${name}` : status === "superseded" ? name : `${name}, ${statusTexts[status]}`;
+}
+
+function restoreCommand(mark: Mark | undefined, context: Context): string | null {
+  if (mark === undefined || mark.replaced === null) return null;
+  return connectedText([kvCommand("revert", mark.keys, ["--deployment", mark.replaced])], context);
 }
 
 /** Returns the text of the command that undoes a revision. Only its two numbers are formatted for each revision. */
@@ -122,7 +190,9 @@ async function* revisionsOf(
     listing.compactedRevision = page.compacted_revision;
     let revisions: Revision[] = [...page.revisions];
     if (open !== null) {
-      if (open.revision <= page.compacted_revision) throw compactedError(open.revision);
+      // The kept past of a deployed prefix continues below the compacted revision.
+      if (open.revision <= page.compacted_revision && !(await isReadable(range, open.revision, context)))
+        throw compactedError(open.revision);
       if (revisions[0]?.revision === open.revision)
         for (const event of revisions.shift()?.events ?? []) open.events.push(event);
       revisions.unshift(open);
@@ -147,7 +217,10 @@ function rangeOf(request: HistoryRequest): KeyRange {
   return "key" in selected ? { start: selected.key, end: successor(selected.key) } : selected;
 }
 
-/** The undo of an apply covers its keys outside the listing too, or it would leave a mix of two configurations. */
+/**
+ * The undo of an apply covers its keys outside the listing too, or it would leave a mix of two configurations. For an apply
+ * that is no kept deployment, only its keys show the prefix.
+ */
 async function keysOfApply(revision: number, request: HistoryRequest, context: Context): Promise<TypedKeys> {
   const { start, end } = rangeOf(request);
   if (start.length === 0) return request;
@@ -184,10 +257,10 @@ async function changedKeys(prefix: Uint8Array, revision: number, context: Contex
   }
 }
 
-/** A name is quoted if it could be taken for the lack of an author. */
-export function authorText(author: string | null): string {
-  if (author === null) return "(no author)";
-  return /^(?:-$|[("])/.test(author) ? `"${escapeText(author)}"` : escapeText(author);
+async function isReadable({ start, end }: KeyRange, revision: number, context: Context): Promise<boolean> {
+  using client = libraryClient(context);
+  const read = client.range({ start, ...(end && { end }) }, { revision: revision - 1, limit: 1, keysOnly: true });
+  return (await read.catch(nullIfFailed)) !== null;
 }
 
 function compactedError(revision: number): ProaError {
@@ -215,14 +288,16 @@ async function reachesCompacted(
 /** Times are local, in a form that `--at` accepts. */
 function groupText(
   { revision, time, author, message, events }: Revision,
-  undo: string,
+  { label, undo }: { readonly label: string | undefined; readonly undo: string | null },
   withValues: boolean,
   { output }: Context,
 ): string {
   const when = time === undefined ? "time unknown" : localTimeText(Date.parse(time));
   const head = `revision ${revision}  ${when}  ${authorText(author)}${message === undefined ? "" : `  ${messageText(message)}`}`;
   const changes = events.map((event) => changeText(changeOf(event), { output, keysOnly: !withValues }));
-  return `${output.paint("yellow", head)}\n${changes.join("")}${output.paint("dim", `undo: ${undo}`)}\n`;
+  const title = label === undefined ? "" : `${output.paint("bold", label)}\n`;
+  const end = undo === null ? "" : `${output.paint("dim", `undo: ${undo}`)}\n`;
+  return `${title}${output.paint("yellow", head)}\n${changes.join("")}${end}`;
 }
 
 /** Without values, `before` only shows whether the key existed. */

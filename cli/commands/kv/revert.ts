@@ -11,6 +11,7 @@ import { type Change, printChanges } from "./changes.ts";
 import { kvCommand, messageOption } from "./hints.ts";
 import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { rangeFromOptions, rejectEmptyRange } from "./range.ts";
+import { diffDeployments, meansDeployment, revertDeployment } from "./revert_deployment.ts";
 import { newLeaseHint, reportObstacles, skipReasons } from "./revert_obstacles.ts";
 import { chosenRevision } from "./revision_at.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
@@ -41,7 +42,7 @@ import { successor } from "../../../src/lib/key_order.ts";
 import { deployedRevisions } from "../../../src/client/last_write.ts";
 
 /** The options that both commands have, and those that only a revert has. */
-type SpanRequest = Omit<WithPrefix<RequestOf<"kv diff">>, "keysOnly" | "exitCode"> &
+type SpanRequest = Omit<WithPrefix<RequestOf<"kv diff">>, "keysOnly" | "exitCode" | "deployment"> &
   Partial<Pick<RequestOf<"kv revert">, "dryRun" | "noAtomic" | "ignoreMissing" | "message" | "asDeployment">>;
 
 /** A key that a revert leaves in another state than the old one. */
@@ -57,6 +58,7 @@ const compactedHint = ["compacted values remain only in backups; ", proa`cluster
 
 export async function diff(typed: RequestOf<"kv diff">, context: Context): Promise<void> {
   const request = keyOrPrefix(typed, "diff");
+  if (meansDeployment(request)) return diffDeployments(request, context);
   using client = libraryClient(context);
   const { selection, ...span } = await spanOf(client, request, "diff", context);
   const count = await printChanges(differences(client, selection, span), {
@@ -74,6 +76,8 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   const isAtomic = flagOrNegation(request, "atomic", "kv revert") ?? true;
   if (request.values && !request.dryRun) throw usageError("kv revert", "--values needs --dry-run");
   rejectEmptyRange(request, "revert");
+  if (meansDeployment(request)) return revertDeployment(request, context);
+  if (request.noFailOnHotfix) throw usageError("kv revert", "--no-fail-on-hotfix applies only to a deployment");
   using client = libraryClient(context);
   const { selection, ...span } = await spanOf(client, request, "revert", context);
   if (span.from_time !== undefined && span.from === emptyRevision)

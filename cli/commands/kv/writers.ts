@@ -19,6 +19,12 @@ export function writeJson({ kind, revision, author, timeMs, message }: Write, ke
   return { type: kind, ...key, revision, author, time: timeMs === null ? undefined : timeText(timeMs), message };
 }
 
+/** A name is quoted if it could be taken for the lack of an author. */
+export function authorText(author: string | null): string {
+  if (author === null) return "(no author)";
+  return /^(?:-$|[("])/.test(author) ? `"${escapeText(author)}"` : escapeText(author);
+}
+
 /** One line in quotes, which no message can end early. */
 export function messageText(message: string): string {
   return `"${escapeText(message).replaceAll('"', '\\"')}"`;

@@ -56,8 +56,13 @@ export interface ApplyRequest extends WantedKeys {
   readonly noAdopt?: boolean | undefined;
   /** The revision takes no number among the deployments of the prefix. */
   readonly noDeployment?: boolean | undefined;
-  /** The number of the deployment that the wanted keys are. The revision is then a rollback, even if no key differs. */
+  /**
+   * The number of the deployment that the wanted keys are. The revision is then a rollback, even if no key differs from the
+   * deployment that it replaces, and its keys count as hotfixes.
+   */
   readonly restores?: number | undefined;
+  /** Replaces the rule that a key is a hotfix if its last write is no deployment. */
+  readonly findHotfixes?: ((plan: Plan) => Promise<readonly Conflict<Uint8Array>[]>) | undefined;
   /** Accepts a plan that deletes most keys. */
   readonly allowShrink?: boolean | undefined;
   /** A check of the caller, which precedes the other checks. */
@@ -153,7 +158,7 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
     if (after > until) throw futurePlanError(after, until);
     const conflicts = await conflictsIn(store, request, { after, until, options });
     if (conflicts.length > 0) return { kind: "conflict", revision: until, conflicts };
-    const hotfixes = await hotfixesIn(store, plan, options);
+    const hotfixes = await (request.findHotfixes?.(plan) ?? hotfixesIn(store, plan, options));
     const refusal = refusalOf(request, { plan, hotfixes });
     if (refusal !== null) return { kind: "refused", refusal, revision: until, plan, hotfixes, adopted: [] };
     const unchanged = rewritableIn(plan, request);
@@ -162,7 +167,7 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
       needsAdoptable ? adoptableIn(store, { revision: until, unchanged }, options) : [],
       deploymentsOf(store, request, options),
     ]);
-    const state = { plan, unchanged, undeployed, isDeployed: deployments.length > 0 };
+    const state = { plan, unchanged, undeployed, current: deployments[0]?.number ?? null };
     const preparedFor = (scope: RecordScope): Prepared => {
       const additions = additionsOf(request, state, scope);
       const txn = transactionOf(plan, additions);
@@ -173,7 +178,9 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
           return scope === "all" && request.restores === undefined ? preparedFor("required") : null;
         // Compatibility (0.7.0): its nodes do not know the operations, and a cluster with such a node is below their level.
         const isBelowLevel = error.code === "UPGRADE_NEEDED" || error.code === "INVALID_REQUEST";
-        return isBelowLevel && scope !== "none" && !plan.isRecorded && !state.isDeployed ? preparedFor("none") : null;
+        return isBelowLevel && scope !== "none" && !plan.isRecorded && state.current === null
+          ? preparedFor("none")
+          : null;
       };
       return { kind: "write", reduced, ...reviewed };
     };
@@ -189,8 +196,8 @@ interface PrefixState {
   /** The unchanged keys with their puts, and those of them that no deployment has written. */
   readonly unchanged: readonly PlannedKey[];
   readonly undeployed: readonly PlannedKey[];
-  /** Whether the prefix has a numbered deployment. */
-  readonly isDeployed: boolean;
+  /** The number of the deployment in effect. */
+  readonly current: number | null;
 }
 
 function additionsOf(request: ApplyRequest, state: PrefixState, scope: RecordScope): Additions {
@@ -209,7 +216,8 @@ function additionsOf(request: ApplyRequest, state: PrefixState, scope: RecordSco
   const unchanged = state.unchanged.filter((planned) => !spared.has(planned));
   const carriers = neighboursOf(plan.nullChanges, { written, unchanged });
   const isNew = records.length > 0;
-  const needsRevision = plan.nullChanges.length > 0 || restores !== undefined || (isNew && !noAdopt);
+  const needsRevision =
+    plan.nullChanges.length > 0 || (restores ?? state.current) !== state.current || (isNew && !noAdopt);
   const isEmpty = written.length + carriers.length === 0;
   const any = (unchanged.length > 0 ? unchanged : state.unchanged).slice(0, 1);
   return { adoptable, carriers: needsRevision && isEmpty ? any : carriers, records, deployment };
@@ -274,7 +282,7 @@ async function send(
 ): Promise<TxnSummary> {
   const once = { id, fingerprint: fingerprintOfRequest(request) };
   if (prepared.kind !== "write") return store.run(applyOperation(emptyTxn, once), options);
-  const annotated = { ...options, message: request.message, [asDeployment]: true };
+  const annotated = { ...options, message: request.message, [asDeployment]: request.restores === undefined };
   return runAnnotated(store, applyOperation(prepared, once), annotated);
 }
 
@@ -316,7 +324,8 @@ async function describe(
   const planned = new Set(own?.plan.changes.map(({ key }) => keyText(key)));
   const missed = own && plan.changes.find(({ key }) => !planned.has(keyText(key)));
   if (missed === null || missed === undefined) {
-    const hotfixes = await hotfixesIn(store, plan, { ...options, revision: plan.revision }).catch(nullIfFailed);
+    const found = request.findHotfixes?.(plan) ?? hotfixesIn(store, plan, { ...options, revision: plan.revision });
+    const hotfixes = await found.catch(nullIfFailed);
     return doneAt(revision, { adopted: [], ...own, plan, hotfixes });
   }
   const message = `The keys were applied at revision ${revision}, but another client has just deleted ${displayKey(missed.key)}`;

@@ -31,6 +31,7 @@ export const libraryWrites = {
   "Client.incr": ["requestId"],
   "Client.apply": apply,
   "Client.apply().undo": undo,
+  "Client.rollback": ["deployment", "dryRun", "failOnHotfix", "message"],
   "View.put": put,
   "View.delete": remove,
   "View.update": ["message"],
@@ -98,7 +99,7 @@ export const libraryWriteNames = (Object.keys(libraryWrites) as LibraryWrite[]).
 type Read =
   | `Admin.${"status" | "members" | "idOf" | "idsOf" | "spaces" | "space" | "settings" | "backupStatus" | "saveBackup"}`
   | `Admin.${"auth" | "signIn" | "users" | "user" | "roles" | "role" | "joinTokens" | "ca" | "certificates"}`
-  | `Client.${"get" | "history" | "range" | "scan" | "revision" | "watch" | "mirror" | "waitFor" | "locks"}`
+  | `Client.${"get" | "history" | "deployments" | "range" | "scan" | "revision" | "watch" | "mirror" | "waitFor" | "locks"}`
   | `Client.${"election" | "prefix" | "json" | "dispose" | "checkOptions" | "run" | "pinned"}`
   | `ClientLeases.${"timeToLive" | "list"}`
   | `Election.${"leader" | "observe"}`

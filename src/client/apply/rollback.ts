@@ -1,0 +1,172 @@
+/**
+ * Restores a kept deployment: an apply whose input is the keys and the types that the prefix had at that deployment. Its
+ * revision lacks the mark of a deployment, so the next apply treats the restored keys as hotfixes.
+ */
+import { nullIfFailed, proa, type Hint } from "../../lib/errors.ts";
+import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
+import { displayKey } from "../../lib/key_text.ts";
+import { optionWords } from "../../lib/shell_quote.ts";
+import { featureLevels, keyBytes, keyText, type StoredDeployment } from "../../wire/mod.ts";
+import type { Admin } from "../admin.ts";
+import type { CallOptions } from "../calls.ts";
+import { HistoryPin } from "../history_pin.ts";
+import { type DeployedPrefix, listDeployments, numberAt, numbered, previousNumber } from "../keys/deployments.ts";
+import type { KeyStore } from "../keys/key_store.ts";
+import { readDeployments, readTypes } from "../keys/types.ts";
+import { withLastWrite } from "../last_write.ts";
+import { NotAppliedError } from "../outcomes.ts";
+import type { ClientClock } from "../rpc/router.ts";
+import { applyKeys, type ApplyOutcome, type ApplyPorts, type ApplyRequest } from "./apply.ts";
+import { conflictOf } from "./hotfixes.ts";
+import { isManaged, type WantedKeys, type WantedPut } from "./plan.ts";
+
+export type RollbackClient = ApplyPorts["store"] & Pick<KeyStore, "scan"> & { readonly admin: Pick<Admin, "status"> };
+
+/** A kept deployment of a prefix, and all records of that prefix. */
+export interface ChosenDeployment {
+  readonly deployed: DeployedPrefix;
+  readonly target: StoredDeployment;
+}
+
+/** Without `number`, the deployment that the one in effect has replaced. Rejects with NOT_FOUND or UPGRADE_NEEDED. */
+export async function chooseDeployment(
+  client: RollbackClient,
+  {
+    prefix,
+    number,
+    action,
+  }: { readonly prefix: Uint8Array; readonly number?: number | undefined; readonly action: string },
+  options: CallOptions,
+): Promise<ChosenDeployment> {
+  const prefixes = await readDeployments(client, { start: prefix, end: prefixEnd(prefix) }, options);
+  const deployed = prefixes.find((one) => compareBytes(one.prefix, prefix) === 0 && one.deployments.length > 0);
+  if (deployed === undefined) throw await noDeploymentsError(client, { prefix, prefixes, action }, options);
+  const wanted = number ?? previousNumber(deployed);
+  const target = numbered(deployed, wanted);
+  if (target !== null) return { deployed, target };
+  const kept = listDeployments([deployed]).map((one) => one.number);
+  const [newest = 0, oldest = 0] = [kept[0], kept.at(-1)];
+  const name = displayKey(prefix);
+  const missing = wanted === null ? `the deployment before ${numberAt(deployed)}` : `deployment ${wanted}`;
+  if (wanted === null ? numberAt(deployed) === 1 : wanted > newest) {
+    const problem =
+      wanted === null ? `deployment 1 is in effect, and ${name} has none before it` : `${name} has no ${missing}`;
+    throw notFound(action, problem, ["to list the deployments: ", listCommand(prefix)]);
+  }
+  const hint = `${kept.length === 1 ? `only deployment ${newest} is` : `deployments ${oldest} to ${newest} are`} kept`;
+  throw notFound(
+    action,
+    `${missing} of ${name} is no longer kept`,
+    `${hint}; the setting history_deployments keeps more`,
+  );
+}
+
+/** `prefixes` are the deployed prefixes that overlap `prefix`. */
+export async function noDeploymentsError(
+  client: RollbackClient,
+  query: { readonly prefix: Uint8Array; readonly prefixes: readonly DeployedPrefix[]; readonly action: string },
+  options: CallOptions,
+): Promise<NotAppliedError> {
+  const { prefix, action } = query;
+  const others = query.prefixes.filter(({ deployments }) => deployments.length > 0).map((one) => one.prefix);
+  const name = prefix.length === 0 ? "the empty prefix" : displayKey(prefix);
+  const whole = others.findLast(({ length }) => length < prefix.length);
+  if (whole !== undefined) {
+    const problem = `${name} is only a part of the deployed prefix ${displayKey(whole)}`;
+    return notFound(action, problem, ["a deployment covers its whole prefix; to list them: ", listCommand(whole)]);
+  }
+  if (others.length > 0) {
+    const names = others.slice(0, namedPrefixesMax).map((other) => displayKey(other));
+    const problem = `${name} has no deployments of its own, but contains ${names.join(", ")}`;
+    const more = others.length > names.length ? ` and ${others.length - names.length} more` : "";
+    return notFound(action, problem + more, ["name one deployed prefix; to list them: ", listCommand(prefix)]);
+  }
+  const level = (await client.admin.status(options).catch(nullIfFailed))?.level?.agreed ?? Infinity;
+  if (level >= featureLevels.configurations)
+    return notFound(action, `${name} has no kept deployments`, "each apply that changes a key makes one");
+  const problem = `the cluster records no deployments below feature level ${featureLevels.configurations}`;
+  return new NotAppliedError("UPGRADE_NEEDED", `Cannot ${action}: ${problem}`, {
+    hint: ["after the upgrade of all nodes, raise the level: ", proa`cluster upgrade`],
+  });
+}
+
+const namedPrefixesMax = 5;
+
+function notFound(action: string, problem: string, hint: Hint): NotAppliedError {
+  return new NotAppliedError("NOT_FOUND", `Cannot ${action}: ${problem}`, { hint });
+}
+
+function listCommand(prefix: Uint8Array) {
+  return proa`kv history ${optionWords("prefix", new TextDecoder().decode(prefix))} --deployments`;
+}
+
+/** Here, a hotfix is a key that differs from the deployment in effect. So the keys of an earlier rollback are none. */
+export async function restoreDeployment(
+  { client, clock }: { readonly client: RollbackClient; readonly clock: ClientClock },
+  { deployed, target }: ChosenDeployment,
+  request: Pick<ApplyRequest, "dryRun" | "message" | "failOnHotfix">,
+  limits: CallOptions,
+): Promise<ApplyOutcome> {
+  const options = (HistoryPin.of(limits) ?? new HistoryPin()).add({
+    timeoutMs: limits.timeoutMs,
+    signal: limits.signal,
+  });
+  const { prefix } = deployed;
+  const current = numbered(deployed, numberAt(deployed));
+  const wanted = await keysAt(client, prefix, target.revision, options);
+  const findHotfixes: ApplyRequest["findHotfixes"] = async ({ changes, revision }) => {
+    const read = { ...options, revision };
+    const deployedValues =
+      current && (await valuesAt(client, prefix, changes, { ...options, revision: current.revision }));
+    const values = await valuesAt(client, prefix, changes, read);
+    const differing = changes.filter(({ key }) => {
+      const [old, now] = [deployedValues?.get(keyText(key)), values.get(keyText(key))];
+      return (
+        deployedValues === null || (old === undefined || now === undefined ? old !== now : compareBytes(old, now) !== 0)
+      );
+    });
+    // If the deployment in effect is no longer kept, only the mark of a write tells that it was deployed.
+    const found = await withLastWrite(
+      client,
+      differing,
+      read,
+      ({ annotation }) => current !== null || annotation?.isDeployment !== true,
+    );
+    return found.map(({ item, write }) => conflictOf(item.key, write));
+  };
+  const rollback = { ifRevision: null, requestId: null, noAdopt: true, allowShrink: true, restores: target.number };
+  return applyKeys({ store: client, clock }, { ...wanted, ...request, ...rollback, findHotfixes }, options);
+}
+
+/** The input of the deployment at `revision`. */
+async function keysAt(
+  client: RollbackClient,
+  prefix: Uint8Array,
+  revision: number,
+  options: CallOptions,
+): Promise<WantedKeys> {
+  const { types } = await readTypes(client, { start: prefix, end: prefixEnd(prefix) }, { revision }, options);
+  const puts: WantedPut[] = [];
+  for await (const item of client.scan({ prefix }, { ...options, revision })) {
+    const type = types?.get(keyText(item.key));
+    if (isManaged(item))
+      puts.push({ key: item.key, value: item.value, ifRevision: null, type: type?.type === "null" ? undefined : type });
+  }
+  const nulls = [...(types ?? [])].flatMap(([key, type]) => (type.type === "null" ? { key: keyBytes(key), type } : []));
+  return { prefix, puts, nulls };
+}
+
+/** The values of `items` by their `keyText`. A key with a lease was never deployed, so it counts as missing. */
+async function valuesAt(
+  client: RollbackClient,
+  prefix: Uint8Array,
+  items: readonly { readonly key: Uint8Array }[],
+  options: CallOptions & { readonly revision: number },
+): Promise<ReadonlyMap<string, Uint8Array>> {
+  const names = new Set(items.map(({ key }) => keyText(key)));
+  const values = new Map<string, Uint8Array>();
+  if (names.size === 0) return values;
+  for await (const item of client.scan({ prefix }, options))
+    if (isManaged(item) && names.has(keyText(item.key))) values.set(keyText(item.key), item.value);
+  return values;
+}

@@ -1,0 +1,89 @@
+/** Interprets the records of a deployed prefix: which deployment is in effect, and which was before it. Pure. */
+import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
+import { jsonBytes } from "../../lib/key_text.ts";
+import { timeText } from "../../lib/moment.ts";
+import type { DeploymentsResponse, KeyRange, StoredDeployment } from "../../wire/mod.ts";
+
+/** A prefix with its deployments and rollbacks, newest first. */
+export type DeployedPrefix = DeploymentsResponse["prefixes"][number];
+
+/**
+ * `current`: the deployment is in effect. `rolled_back`: a rollback or an undo has ended it. `superseded`: a newer deployment
+ * has ended it.
+ */
+export type DeploymentStatus = "current" | "rolled_back" | "superseded";
+
+export type ListedDeployment = StoredDeployment & { readonly prefix: Uint8Array; readonly status: DeploymentStatus };
+
+/** The kept deployments of all prefixes without the rollbacks, newest first. */
+export function listDeployments(prefixes: readonly DeployedPrefix[]): readonly ListedDeployment[] {
+  const listed = prefixes.flatMap(({ prefix, deployments }) => {
+    const statuses = new Map<number, DeploymentStatus>();
+    for (const [at, { number }] of deployments.entries()) {
+      const next = deployments[at - 1];
+      statuses.getOrInsert(number, next === undefined ? "current" : next.isRollback ? "rolled_back" : "superseded");
+    }
+    return deployments
+      .filter(({ isRollback }) => !isRollback)
+      .map((one) => ({ ...one, prefix, status: statuses.get(one.number) ?? "superseded" }));
+  });
+  return listed.sort((a, b) => b.revision - a.revision);
+}
+
+/** The fields of a deployment in the HTTP API and the CLI. */
+export function deploymentJson(deployment: ListedDeployment) {
+  const { prefix, number, status } = deployment;
+  return { ...jsonBytes("prefix", prefix), number, status, ...recordJson(deployment) };
+}
+
+/** The fields that a deployment and a rollback have in common. */
+export function recordJson({ revision, second, author, message }: StoredDeployment) {
+  return {
+    revision,
+    ...(second !== null && { time: timeText(1000 * second) }),
+    author: author || null,
+    ...(message !== "" && { message }),
+  };
+}
+
+/** The deployment with this number; null if it is not kept. */
+export function numbered({ deployments }: DeployedPrefix, number: number | null): StoredDeployment | null {
+  return deployments.find((one) => !one.isRollback && one.number === number) ?? null;
+}
+
+/** The number of the deployment that was in effect at `revision`; null before the oldest record. */
+export function numberAt({ deployments }: DeployedPrefix, revision = Infinity): number | null {
+  return deployments.find((one) => one.revision <= revision)?.number ?? null;
+}
+
+/**
+ * The number of the deployment that the one in effect has replaced. It need not be the next lower number, so going back
+ * skips a deployment that was undone.
+ */
+export function previousNumber(deployed: DeployedPrefix): number | null {
+  const current = numbered(deployed, numberAt(deployed));
+  return current && numberAt(deployed, current.revision - 1);
+}
+
+/** The deployment that a revert of `range` from the revision `until` back to `from` puts into effect, if it changes that. */
+export function restoredBy(
+  prefixes: readonly DeployedPrefix[],
+  range: KeyRange,
+  { from, until }: { readonly from: number; readonly until: number },
+): { readonly prefix: Uint8Array; readonly number: number } | undefined {
+  const deployed = prefixes.find(({ prefix }) => compareBytes(prefix, range.start) === 0 && endsAt(prefix, range.end));
+  // Such a revert keeps the changes of the newer deployments.
+  if (deployed === undefined || numberAt(deployed, until) !== numberAt(deployed)) return undefined;
+  const number = numberAt(deployed, from);
+  return number === null || number === numberAt(deployed) ? undefined : { prefix: deployed.prefix, number };
+}
+
+function endsAt(prefix: Uint8Array, end: Uint8Array | null): boolean {
+  const own = prefixEnd(prefix);
+  return own === null || end === null ? own === end : compareBytes(own, end) === 0;
+}
+
+/** Whether `key` begins with the deployed prefix. */
+export function covers({ prefix }: DeployedPrefix, key: Uint8Array): boolean {
+  return compareBytes(prefix, key.subarray(0, prefix.length)) === 0;
+}
