@@ -52,7 +52,7 @@ const lockStart = new TextEncoder().encode(lockPrefix);
 
 /** Locks and keys with a lease belong to running programs, and are not part of a document. */
 export function isInDocument({ key, lease }: { readonly key: Uint8Array; readonly lease: number }): boolean {
-  return lease === 0 && !lockStart.every((byte, at) => key[at] === byte);
+  return lease === 0 && (key[0] !== lockStart[0] || lockStart.some((byte, at) => key[at] !== byte));
 }
 
 /**
@@ -71,34 +71,33 @@ export function documentOf(keys: TypedKeys, divide?: Divider): Mapping {
 export function* documentSteps(keys: TypedKeys, divide = nestAll): Generator<void, Mapping, void> {
   const start = utf8Text(keys.prefix)?.length ?? 0;
   let count = 0;
-  const records = new Map<string, KeyType>();
-  for (const [bytes, type] of keys.types) {
-    if (++count % stepKeys === 0) yield;
-    const key = /[\x80-\xff]/.test(bytes) ? utf8Text(Buffer.from(bytes, "latin1")) : bytes;
-    if (key !== null) records.set(key, type);
-  }
-  const leaves = new Map<string, Leaf>();
+  const entries: { readonly leaf: Leaf; readonly record: KeyType | undefined }[] = [];
+  const replacedNulls = new Set<string>();
   for (const item of keys.items) {
     if (++count % stepKeys === 0) yield;
     if (!isInDocument(item)) continue;
     const key = utf8Text(item.key);
     if (key === null) throw new DocumentError(item.key, "the key is not UTF-8");
-    leaves.set(key, leafOf(key, item.value, records.get(key)));
+    const record = keys.types.get(key.length === item.key.length ? key : Buffer.from(item.key).toString("latin1"));
+    if (record?.type === "null") replacedNulls.add(key);
+    entries.push({ leaf: leafOf(key, item.value, record), record });
   }
-  for (const [key, { type, numbers }] of records)
-    if (type === "null" && !leaves.has(key)) leaves.set(key, { key, type, text: "", bytes: noBytes, numbers });
+  for (const [bytes, record] of keys.types) {
+    const key = record.type === "null" ? textOfKey(bytes) : null;
+    if (key !== null && !replacedNulls.has(key))
+      entries.push({ leaf: { key, type: "null", text: "", bytes: noBytes, numbers: [] }, record });
+  }
 
   const root: Mapping = new Map();
   let folders: ReadonlyMap<string, readonly string[]> | undefined;
-  for (const leaf of [...leaves.values()].sort((a, b) => (a.key < b.key ? -1 : 1))) {
+  for (const { leaf, record } of entries.sort((a, b) => (a.leaf.key < b.leaf.key ? -1 : 1))) {
     if (++count % stepKeys === 0) yield;
     const path = leaf.key.slice(start);
-    const record = records.get(leaf.key);
     if (record !== undefined) {
       insert(root, namesOf(path, record), leaf);
       continue;
     }
-    folders ??= recordedFolders(records, start);
+    folders ??= yield* recordedFolders(keys.types, start);
     const [folder, rest] = withinFolder(path, folders);
     // Consul marks a folder with an empty key that ends in a slash.
     const marksFolder = leaf.bytes.length === 0 && (rest === "" || rest.endsWith("/"));
@@ -161,12 +160,18 @@ function taggedJson(json: string, numbers: readonly number[]): string {
 }
 
 /** The names of each recorded path, and of the paths above it. The record of a deleted key counts too. */
-function recordedFolders(records: ReadonlyMap<string, KeyType>, start: number): ReadonlyMap<string, readonly string[]> {
+function* recordedFolders(
+  types: TypedKeys["types"],
+  start: number,
+): Generator<void, Map<string, readonly string[]>, void> {
   const folders = new Map<string, readonly string[]>();
-  for (const [key, record] of records) {
-    let path = key.slice(start);
-    let names = namesOf(path, record);
+  let count = 0;
+  for (const [bytes, record] of types) {
+    if (++count % stepKeys === 0) yield;
+    let path = textOfKey(bytes)?.slice(start) ?? "";
     const mayHoldKeys = record.type === "mapping" || record.type === "null";
+    if (!mayHoldKeys && record.slashes[0] !== 0 && folders.has(path.slice(0, path.lastIndexOf("/")))) continue;
+    let names = namesOf(path, record);
     for (let isLeaf = true; names.length > 0 && (isLeaf || !folders.has(path)); isLeaf = false) {
       if (!isLeaf || mayHoldKeys) folders.set(path, names);
       path = path.slice(0, -1 - (names.at(-1)?.length ?? 0));
@@ -174,6 +179,10 @@ function recordedFolders(records: ReadonlyMap<string, KeyType>, start: number): 
     }
   }
   return folders;
+}
+
+function textOfKey(bytes: string): string | null {
+  return /[\x80-\xff]/.test(bytes) ? utf8Text(Buffer.from(bytes, "latin1")) : bytes;
 }
 
 /** The names of the innermost recorded folder that holds `path`, and the remainder of the path. */

@@ -41,6 +41,7 @@ export function keyTypeOf(type: ValueType, names: readonly string[] = [], number
 /** The names on the path to a key. `key` may lack any prefix. */
 export function namesOf(key: string, { slashes }: Pick<KeyType, "slashes">): string[] {
   const parts = key.split("/");
+  if (slashes.length === 0) return parts;
   for (const position of slashes.toReversed()) {
     const after = parts.length - 1 - position;
     if (after > 0) parts.splice(after - 1, 2, `${parts[after - 1]}/${parts[after]}`);
@@ -110,6 +111,7 @@ const otherBase = /^0(?:x[\da-f]+|o[0-7]+|b[01]+)$/i;
 
 /** A number as JSON, YAML 1.2 or TOML spells it; otherwise null. Dialects disagree about a leading zero, so `010` is no number. */
 export function numberOf(text: string): number | null {
+  if (decimal.test(text)) return Number(text);
   const sign = text.startsWith("-") ? -1 : 1;
   const separators = text.includes("0x") ? /(?<=[\da-f])_(?=[\da-f])/gi : /(?<=\d)_(?=\d)/g;
   const digits = text.replace(/^[+-]/, "").replaceAll(separators, "");

@@ -12,7 +12,9 @@ export class Declared {
   readonly names: readonly string[];
   /** Whether an object has entries with any names. */
   readonly isRecord: boolean;
-  private readonly members = new Map<unknown, Declared>();
+  private readonly named: ReadonlySet<string>;
+  private readonly isTuple: boolean;
+  private readonly derived = new Map<string, Declared>();
 
   private constructor(
     private readonly root: unknown,
@@ -22,6 +24,8 @@ export class Declared {
     const types = branches.map(typesOf);
     this.types = types.length === 0 || types.includes(null) ? null : types.flatMap((names) => names ?? []);
     this.names = branches.flatMap((branch) => Object.keys(recordOf(branch["properties"])));
+    this.named = new Set(this.names);
+    this.isTuple = branches.some((branch) => listOf(branch["prefixItems"]).length > 0);
     this.isRecord = branches.some((one) => "patternProperties" in one || !isEmpty(one["additionalProperties"]));
   }
 
@@ -38,8 +42,8 @@ export class Declared {
 
   /** False only if no string is declared, or only constants that differ from `text`. */
   mayAccept(text: string): boolean {
-    const accepts = (one: JsonSchema) => typesOf(one)?.includes("string") && (constantsOf(one)?.includes(text) ?? true);
-    return this.types === null || this.branches.some(accepts);
+    const accepts = (one: JsonSchema) => constantsOf(one)?.includes(text) ?? typesOf(one)?.includes("string");
+    return this.types === null || (this.has("string") && this.branches.some(accepts));
   }
 
   /** The members that every branch of an object requires. */
@@ -55,13 +59,11 @@ export class Declared {
 
   /** A member of an object, or an element of a list. */
   member(name: string | number): Declared {
-    const schemas = this.branches.map((branch) => memberOf(branch, name));
-    const create = () =>
-      new Declared(
-        this.root,
-        schemas.flatMap((schema) => branchesOf(schema, this.root)),
-      );
-    return schemas.length > 1 ? create() : this.members.getOrInsertComputed(schemas[0], create);
+    const isNamed = typeof name === "number" ? this.isTuple : this.named.has(name);
+    return this.derived.getOrInsertComputed(isNamed ? `member ${name}` : typeof name, () => {
+      const members = this.branches.flatMap((branch) => branchesOf(memberOf(branch, name), this.root));
+      return new Declared(this.root, members);
+    });
   }
 
   /** Drops the branches of a union that have a constant member, such as a discriminator, for which `mayEqual` is false. */
@@ -72,7 +74,9 @@ export class Declared {
         ([name, member]) => constantsOf(recordOf(member))?.some((constant) => mayEqual(name, constant)) ?? true,
       ),
     );
-    return fitting.length === 0 ? this : new Declared(this.root, fitting);
+    if (fitting.length === 0) return this;
+    const id = fitting.map((branch) => this.branches.indexOf(branch)).join();
+    return this.derived.getOrInsertComputed(id, () => new Declared(this.root, fitting));
   }
 }
 

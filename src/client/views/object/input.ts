@@ -53,8 +53,7 @@ export class Input {
   private objectOf(mapping: Mapping, union: Declared): Plain {
     const selectors = new Set<string>();
     const declared = union.narrowed((name, constant) => (selectors.add(name), mayEqual(mapping.get(name), constant)));
-    // Unlike an assignment, this makes `__proto__` an own member.
-    const object: Plain = Object.fromEntries(mapping.keys().map((name) => [name, null]));
+    const object: Plain = mapping.has("__proto__") ? { ["__proto__"]: null } : {}; // else an assignment sets the prototype
     for (const [name, member] of mapping) {
       const own = declared.member(name);
       object[name] = member instanceof Map ? this.objectOf(member, own) : valueFor(member, own);

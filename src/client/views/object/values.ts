@@ -20,7 +20,7 @@ export function valueFor(leaf: Leaf, declared: Declared): unknown {
 function converted(value: unknown, declared: Declared, isUntyped: boolean): unknown {
   if (value instanceof Spelling) return numberFor(value.text, declared);
   if (typeof value === "string") {
-    if (declared.mayAccept(value)) return value;
+    if ((!isUntyped && !declared.has("date")) || declared.mayAccept(value)) return value;
     const other =
       (declared.has("date") ? dateOf(value) : undefined) ?? (isUntyped ? fromText(value, declared) : undefined);
     return other === undefined ? value : other;
