@@ -17,9 +17,12 @@ export const memberChange = z.union([
   z.strictObject({ set: z.array(id).min(1).max(64), plan }),
 ]);
 export const transfer = z.strictObject({ to: z.int().positive().optional() });
-export const fileTask = z.strictObject({
+const fileTask = z.strictObject({
   id: z.string().min(1).max(64).optional().describe("chosen by the caller; a request with a known id only waits"),
   local: z.boolean().optional().describe("only on the node that receives the request"),
+});
+export const erasureTask = fileTask.extend({
+  revision: z.int().positive().optional().describe("keeps the deployments after it; default: the compacted revision"),
 });
 export const scrubTask = fileTask.extend({
   recent: z.boolean().optional().describe("a node may respond with a clean pass of the last five minutes"),

@@ -80,11 +80,12 @@ export const spaceRoutes = {
     errors: [404, 410, 413, 503, 504],
   },
   "POST /v1/erase": {
-    summary: "Evict the stored responses, and remove all compacted versions from the files of every member",
+    summary:
+      "Evict the stored responses, and remove all compacted versions and deployments from the files of every member",
     needs: "root",
     action: "erase",
     example: '{"id":"7f3a"}',
-    body: "fileTask",
+    body: "erasureTask",
     response: "fileTaskResult",
     errors: [413, 503, 504],
   },

@@ -121,6 +121,7 @@ export function missingForQuery(query: Query, rights: Rights): MissingPermission
     case "turn":
     case "types":
     case "deployments":
+    case "keptRevisionAt":
       return rights.mayRead(query) ? null : { kind: "range", access: "read", range: copyRange(query) };
     case "lease": // its keys are looked at in the answer
     case "leases":

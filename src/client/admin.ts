@@ -284,10 +284,13 @@ export class Admin {
 
   /**
    * Removes the compacted versions of the client's space from the files of all its members, and evicts its stored
-   * responses. Call {@link compact} first. Resolves when every node is done or has failed, or after `timeoutMs`.
+   * responses. That includes the kept deployments up to `revision`, by default up to the compacted revision. Call
+   * {@link compact} first. Resolves when every node is done or has failed, or after `timeoutMs`.
    */
-  erase(options?: CallOptions): Promise<Json<"fileTaskResult">> {
-    return this.runFileTask("POST /v1/erase", "erase the deleted data", options);
+  erase({ revision, ...options }: CallOptions & { readonly revision?: number | undefined } = {}): Promise<
+    Json<"fileTaskResult">
+  > {
+    return this.runFileTask("POST /v1/erase", "erase the deleted data", options, { revision });
   }
 
   /** Makes every node verify and repair its files now. Resolves like {@link erase}. */
@@ -385,9 +388,10 @@ export class Admin {
     route: "POST /v1/erase" | "POST /v1/scrub",
     operationName: string,
     options: CallOptions = {},
+    task: { readonly revision?: number | undefined } = {},
   ): Promise<Json<"fileTaskResult">> {
     const { clock } = this.platform;
-    const body = { id: randomHex(this.platform, 12) };
+    const body = { ...task, id: randomHex(this.platform, 12) };
     const deadline = clock.now() + (options.timeoutMs ?? Infinity);
     for (let limits = options; ; limits = { ...options, timeoutMs: Math.min(deadline - clock.now(), fileTaskWaitMs) }) {
       const result = await this.call(route, { body }, operationName, limits);

@@ -74,6 +74,16 @@ export const clusterSettings = {
     retains: "history",
     description: "a duration; younger revisions are retained beyond history_revisions, but not beyond history_bytes",
   },
+  history_deployments: {
+    id: 6,
+    type: "count",
+    default: 10,
+    min: 0,
+    max: 1000,
+    level: 10,
+    retains: "history",
+    description: "how many deployments of each prefix outlast compaction, with the writes between them",
+  },
   backup_to: {
     type: "text",
     default: "none",

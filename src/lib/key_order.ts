@@ -32,6 +32,11 @@ export function compareBytes(a: Uint8Array, bytes: Uint8Array, start = 0, end = 
   return a.length - (end - start);
 }
 
+/** The range that holds only `key`. */
+export function rangeOfKey(key: Uint8Array): { readonly start: Uint8Array; readonly end: Uint8Array } {
+  return { start: key, end: successor(key) };
+}
+
 /** Whether the range from `start` to `end` holds only the key `start`. */
 export function isSingleKey({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | null }): boolean {
   if (end?.length !== start.length + 1 || end[start.length] !== 0) return false;

@@ -60,6 +60,8 @@ export const markNames = [
   "loss: another log is kept",
   "loss: writes are given up",
   "memory: work waits for the budget",
+  "past: edit merged",
+  "past: floor raised",
   "read: index is announced but not committed",
   "renewal: certificate not saved",
   "renewal: cluster restored",

@@ -15,6 +15,7 @@ import {
   createdSpace,
   decodeAsUser,
   decodeCompact,
+  decodeErase,
   decodeEvict,
   decodeLease,
   decodeLevel,
@@ -103,6 +104,7 @@ export function applyToKey(state: StoreState, command: CommandCursor, result: Mu
   result.body = undefined;
   if (annotation !== null) beginAnnotated(state, annotation);
   putOrDelete(keys, command, result);
+  if (result.changed > 0 && keys.past.covers(command.commands, command.keyStart, command.keyEnd)) keys.past.recordNow();
   if (annotation !== null) endAnnotated(state);
   keys.leases.endEmptied(Infinity); // the key's previous lease may now be empty
   result.revision = keys.revision;
@@ -151,6 +153,7 @@ function* applyCompoundCommand(
     case "deleteRange": {
       const revision = keys.revision + 1;
       result.changed = yield* deleteRange(keys, command.rangeView(), () => (keys.revision = revision), budget);
+      if (result.changed > 0) yield* keys.past.record(budget);
       break;
     }
     case "compact": {
@@ -159,9 +162,13 @@ function* applyCompoundCommand(
       yield* keys.compact(revision, budget, { retain });
       break;
     }
+    case "erase":
+      yield* keys.erase(decodeErase(command.body()), budget);
+      break;
     case "set":
       state.settings = { ...state.settings, ...decodeSettings(command.body()) };
       raiseLevel(state, levelOfSettings(state.settings));
+      yield* keys.past.limit(state.settings.history_deployments, budget);
       break;
     case "time":
       raiseLevel(state, featureLevels.time);
@@ -216,6 +223,8 @@ function* applyCompoundCommand(
     case "txn": {
       const responseBytesMax = Math.min(context.responseBytesMax, txnResponseBytesMax);
       const outcome = yield* applyTxn(keys, command.body(), { responseBytesMax, budget });
+      const deployment = outcome.deployment && { ...outcome.deployment, keptMax: state.settings.history_deployments };
+      if (outcome.changed > 0) yield* keys.past.record(budget, deployment);
       if (outcome.hasRecords) raiseLevel(state, featureLevels.configurations);
       result.changed = outcome.changed;
       result.status = outcome.status;

@@ -14,7 +14,12 @@ export interface CorruptValue {
   readonly problem: string;
 }
 
-export function findCorruptValues({ versions: { rows, large }, table, history }: KeySpace): readonly CorruptValue[] {
+export function findCorruptValues({
+  versions: { rows, large },
+  table,
+  history,
+  past,
+}: KeySpace): readonly CorruptValue[] {
   if (large === null) return [];
   const { segments } = large.storage;
   const extents = Int32Array.from({ length: large.end }, (_, extent) => extent)
@@ -33,6 +38,10 @@ export function findCorruptValues({ versions: { rows, large }, table, history }:
   const replacedAt = new Map<Row, number>();
   for (const change of history.copy())
     if (problems.has(rows.previous(change))) replacedAt.set(rows.previous(change), rows.modRevision(change));
+  for (const row of problems.keys()) {
+    const end = past.kept.of(rows.key(row)).find((kept) => kept.row === row)?.end ?? Infinity;
+    if (end < Infinity) replacedAt.set(row, end);
+  }
   return Array.from(problems, ([row, problem]) => ({
     key: new Uint8Array(table.bytes(rows.key(row))),
     revision: rows.modRevision(row),
@@ -43,12 +52,15 @@ export function findCorruptValues({ versions: { rows, large }, table, history }:
 
 /**
  * Deletes the keys whose current value is corrupt, in one new revision. Returns the revision to which the history must be
- * compacted: a history with a hole would give wrong results to reads and watches.
+ * compacted: a history with a hole would give wrong results to reads and watches. For the same reason, the prefixes
+ * of all these keys lose their past up to the corrupt value.
  */
 export function deleteCorruptKeys(keys: KeySpace, corrupt: readonly CorruptValue[]): number {
   const current = corrupt.filter(({ replacedAt }) => replacedAt === null);
   if (current.length > 0) keys.revision++;
   keys.versions.setAuthor(noAuthor);
   for (const { key } of current) keys.delete(keys.find(key), keys.revision);
+  if (current.length > 0) keys.past.recordNow();
+  for (const { key, replacedAt } of corrupt) keys.past.abandon(key, replacedAt ?? keys.revision);
   return corrupt.reduce((revision, { replacedAt }) => Math.max(revision, replacedAt ?? keys.revision), 0);
 }

@@ -1,6 +1,21 @@
 /** Estimates how much commands would add to the live keys and values, so that a quota credits what they replace. */
+import { decode, encode } from "../lib/codec.ts";
+import { compareBytes } from "../lib/key_order.ts";
 import { runToEnd, type Steps } from "../lib/steps.ts";
-import { CommandCursor, decodeLease, decodeOnce, decodeTxn, keyText, type Txn, wrappedCommand } from "../wire/mod.ts";
+import { sameKeyType } from "../lib/value_types.ts";
+import {
+  CommandCursor,
+  decodeLease,
+  decodeOnce,
+  decodeTxn,
+  deploymentOperation,
+  keyBytes,
+  keyText,
+  keyTypeBody,
+  type Txn,
+  typeChanges,
+  wrappedCommand,
+} from "../wire/mod.ts";
 import { compareStrings, newOrderedKeys, noRow } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { commandCost, encodingCost } from "./work.ts";
@@ -57,6 +72,8 @@ class GrowthEstimator {
   private storedKeysLeft = countedKeysMax;
   /** How many more keys of {@link sortedPuts} may be visited. Branches that do not count could revisit them endlessly. */
   private putKeysLeft = countedKeysMax;
+  /** The prefix of the latest deployment among the commands. */
+  private deployed: Uint8Array | null = null;
   /** The cost of the current step. */
   private cost = 0;
 
@@ -90,7 +107,8 @@ class GrowthEstimator {
     const key = command.keyText();
     const size = command.kind === "put" ? command.keyLength + command.restLength : 0;
     this.putKeysLeft += 2; // once for each branch
-    return size - (this.resize(key, size) ?? this.storedSize(command));
+    const replaced = this.resize(key, size) ?? this.storedSize(command);
+    return size - (replaced > 0 && this.staysKept(command.keyView()) ? 0 : replaced);
   }
 
   private *ofCommand(command: CommandCursor): Steps<number> {
@@ -100,6 +118,13 @@ class GrowthEstimator {
         return this.ofKey(command);
       case "deleteRange":
         return this.storedKeysLeft <= 0 ? 0 : (yield* this.ofPutsIn(command)) + this.ofStoredIn(command);
+      case "types":
+        // A deployment that only deletes keys must remain possible.
+        return decode(typeChanges, command.body()).reduce((sum, { key, type }) => {
+          this.cost++;
+          if (type === null || sameKeyType(type, this.state.keys.types.at(keyText(key)))) return sum;
+          return sum + key.length + encode(keyTypeBody, type).length;
+        }, 0);
       case "txn":
         return yield* this.ofTxn(decodeTxn(command.body()));
       case "once": {
@@ -119,6 +144,10 @@ class GrowthEstimator {
   /** Keeps the changes of the branch that adds more. */
   private *ofTxn(txn: Txn): Steps<number> {
     this.cost += commandCost + txn.compare.length;
+    if (this.state.settings.history_deployments > 0)
+      for (const branch of [txn.then, txn.else])
+        for (const operation = new CommandCursor(branch); operation.next();)
+          if (operation.kind === "deployment") this.deployed = decode(deploymentOperation, operation.body()).prefix;
     const undoElse: UndoLog = (this.undo = []);
     const otherwise = txn.else.length === 0 ? 0 : yield* this.ofCommands(txn.else);
     const redoElse: UndoLog = (this.undo = []);
@@ -152,7 +181,8 @@ class GrowthEstimator {
       const [key] = sortedPuts.from(start);
       if (key === undefined || (end !== null && key >= end)) break;
       sortedPuts.delete(key);
-      if (this.sizes.has(key)) growth -= this.resize(key, 0) ?? 0;
+      const freed = this.sizes.has(key) ? (this.resize(key, 0) ?? 0) : 0;
+      if (!this.staysKept(keyBytes(key))) growth -= freed;
       if (this.spendAndCheck(2 * commandCost)) yield this.takeCost();
     }
     return growth;
@@ -165,12 +195,21 @@ class GrowthEstimator {
     let growth = 0;
     keys.scan(range.rangeView(), (number, row) => {
       const key = keys.table.bytes(number);
-      growth -= this.resize(keyText(key), 0) ?? key.length + keys.versions.rows.length(row);
+      const freed = this.resize(keyText(key), 0) ?? key.length + keys.versions.rows.length(row);
+      if (!this.staysKept(key)) growth -= freed;
       return --this.storedKeysLeft > 0 && growth > -this.creditMax;
     });
     this.storedKeysLeft--; // an empty range counts too
     this.cost += storedKeysLeft - this.storedKeysLeft;
     return growth;
+  }
+
+  /** Whether the past of a deployed prefix keeps the value of `key` when it is replaced, so that nothing is freed. */
+  private staysKept(key: Uint8Array): boolean {
+    const { deployed } = this;
+    const { keys } = this.state;
+    const isDeployed = deployed !== null && compareBytes(deployed, key.subarray(0, deployed.length)) === 0;
+    return (isDeployed || keys.past.covers(key)) && keys.versions.rows.lease(keys.find(key)) === 0;
   }
 
   /** Returns the previous size, if a preceding command set it. */

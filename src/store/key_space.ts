@@ -7,7 +7,15 @@ import { crc32 } from "../lib/checksum.ts";
 import { isSingleKey } from "../lib/key_order.ts";
 import { Scratch } from "../lib/scratch.ts";
 import { epochOf } from "../lib/epoch.ts";
-import { type CommandCursor, type KeyRange, type StoredState, keyText, noAuthor, noBytes } from "../wire/mod.ts";
+import {
+  type CommandCursor,
+  type KeyRange,
+  type StoredState,
+  keyBytes,
+  keyText,
+  noAuthor,
+  noBytes,
+} from "../wire/mod.ts";
 import { CompactedKeys } from "./compacted_keys.ts";
 import { CreationOrders } from "./creation_order.ts";
 import { History } from "./history.ts";
@@ -34,6 +42,7 @@ import {
 } from "./memory/mod.ts";
 import { KeyTypes } from "./key_types.ts";
 import { Leases } from "./leases.ts";
+import { Past } from "./past/mod.ts";
 import { RevisionTimes } from "./revision_times.ts";
 import { gapAround } from "./skipped_revisions.ts";
 import { recordHash, StateHash, type RecordHash } from "./state_hash.ts";
@@ -54,6 +63,7 @@ export class KeySpace {
   readonly history: History;
   readonly times = new RevisionTimes();
   readonly types = new KeyTypes();
+  readonly past: Past;
   /** Invariant: a key is attached to the lease that its newest version names, which exists. */
   readonly leases = new Leases();
   readonly creationOrders = new CreationOrders(this);
@@ -81,6 +91,17 @@ export class KeySpace {
     this.versions = new Versions(storage && { storage, keys: this.table });
     this.history = new History(this.versions);
     this.views = new Views(this.table, this.versions);
+    this.past = new Past(this, this.views);
+  }
+
+  /** What a quota counts: the live keys and values, the replaced ones that deployed prefixes keep, and the types. */
+  get quotaBytes(): number {
+    return this.dataBytes + this.past.kept.replacedBytes + this.types.bytes;
+  }
+
+  /** The kept versions that the history has dropped. */
+  get outlasting(): Readonly<Views["outlasting"]> {
+    return this.views.outlasting;
   }
 
   get retained(): RetainedChanges {
@@ -88,7 +109,9 @@ export class KeySpace {
   }
 
   get viewUsage(): Views["usage"] {
-    return this.views.usage;
+    const { viewCount, viewed } = this.views.usage;
+    // An image still views the kept versions after it has written the keys.
+    return { viewCount: Math.max(viewCount, this.past.kept.viewCount), viewed };
   }
 
   /** A new leader may write before it knows the feature level. Such writes must not inherit an old time or author. */
@@ -107,7 +130,14 @@ export class KeySpace {
   skipTo(revision: number): void {
     if (revision <= this.revision) return;
     this.times.beforeSkip(this.revision + 1);
+    this.past.onSkip({ before: this.revision, after: revision });
     this.revision = revision;
+  }
+
+  /** The second in which a revision was written, if the history or the past of a prefix has it. */
+  secondOf(revision: number): number | null {
+    const isCompacted = revision <= this.history.compactedRevision;
+    return this.times.secondOf(revision) ?? (isCompacted ? this.past.kept.secondOf(revision) : null);
   }
 
   /** How many keys exist. */
@@ -262,7 +292,20 @@ export class KeySpace {
     this.retained.afterCompaction();
     yield* inSteps((keysMax) => this.leases.aliases.compact(target, keysMax), budget);
     yield* inSteps((keysMax) => this.times.compact(target, keysMax), budget);
-    yield* this.types.compact(() => target, budget);
+    yield* this.types.compact({ oldestOf: this.past.oldestRevisionOf, compactedRevision: target }, budget);
+    while (this.versions.defragment()) yield;
+  }
+
+  /**
+   * Drops what has outlasted compaction, up to `revision` or the compacted revision, whichever is lower: the past of deployed
+   * prefixes, and the types of deleted keys.
+   */
+  *erase(revision: number, budget: WorkBudget): SlicedWork {
+    yield* this.past.erase(Math.min(revision, this.history.compactedRevision), budget);
+    yield* this.types.dropUnused((name) => {
+      const key = this.table.find(keyBytes(name));
+      return this.table.newest(key) !== noRow || this.past.kept.of(key).length > 0;
+    }, budget);
     while (this.versions.defragment()) yield;
   }
 
@@ -467,6 +510,11 @@ export class KeySpace {
     rows.setPrevious(change, replaced);
     this.hash.add(this.versions.lastHash);
     return replaced;
+  }
+
+  /** Hands over a version of an image that is kept, but not in the history. */
+  discardRestored(row: Row): void {
+    this.views.discard(row);
   }
 
   /** Counts a version of an image that is only verified. */

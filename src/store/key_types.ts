@@ -39,7 +39,7 @@ export class KeyTypes {
   bytes = 0;
   /** By {@link keyText}. */
   private readonly newest = new BTree<string, TypeVersion>(undefined, compareStrings);
-  /** The keys that have more than one version. */
+  /** The keys with several versions that the next compaction may shorten. */
   private readonly superseded = new Set<string>();
   private readonly hash = new StateHash();
   /** An upper bound on the revisions of all versions. */
@@ -72,18 +72,37 @@ export class KeyTypes {
     }
   }
 
-  /** Drops the versions that only revisions below `oldestOf(key)` show. */
-  *compact(oldestOf: (key: string) => number, budget: WorkBudget): SlicedWork {
-    for (const key of this.superseded) {
+  /**
+   * Drops the versions that only revisions below `oldestOf(key)` show. Call it without a range after each compaction, and
+   * with a range if `oldestOf` has risen there for another reason.
+   */
+  *compact(
+    of: { readonly oldestOf: (key: string) => number; readonly compactedRevision: number; readonly range?: KeyRange },
+    budget: WorkBudget,
+  ): SlicedWork {
+    for (const key of of.range === undefined ? this.superseded : keysIn(this.newest.clone(), of.range)) {
       const versions = [...versionsOf(this.newest.get(key) ?? null)];
-      const oldest = oldestOf(key);
+      const oldest = versions.length > 1 ? of.oldestOf(key) : 0;
       const shown = versions.findIndex(({ revision }) => revision <= oldest);
       const count = shown === -1 ? versions.length : versions[shown]?.type === null ? shown : shown + 1;
       if (count < versions.length) {
         for (const version of versions.splice(count)) this.forget(key, version);
         this.store(key, linked(versions));
       }
+      if ((versions[0]?.revision ?? 0) <= of.compactedRevision) this.superseded.delete(key);
       if (budget.spendAndCheck(changeCost + versions.length)) yield;
+    }
+  }
+
+  /** Drops the records of the keys that have no version, unless they have ever been a null. */
+  *dropUnused(hasVersion: (key: string) => boolean, budget: WorkBudget): SlicedWork {
+    for (const [key, newest] of this.view()) {
+      const versions = [...versionsOf(newest)];
+      if (!hasVersion(key) && versions.every(({ type }) => type?.type !== "null")) {
+        for (const version of versions) this.forget(key, version);
+        this.store(key, null);
+      }
+      if (budget.spendAndCheck(changeCost)) yield;
     }
   }
 
@@ -184,6 +203,10 @@ function* entriesIn(tree: sortedBtree<string, TypeVersion>, range: KeyRange): Ge
     if (end !== null && entry[0] >= end) return;
     yield entry;
   }
+}
+
+function* keysIn(tree: sortedBtree<string, TypeVersion>, range: KeyRange): Generator<string> {
+  for (const [key] of entriesIn(tree, range)) yield key;
 }
 
 function measure(key: string, { revision, type }: Omit<TypeVersion, "older">): { hash: RecordHash; bytes: number } {

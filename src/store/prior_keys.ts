@@ -34,6 +34,10 @@ export class PriorKeys implements ReadableKeys {
     return this.keys.creationOrders;
   }
 
+  get past(): KeySpace["past"] {
+    return this.keys.past;
+  }
+
   get retained(): KeySpace["retained"] {
     return this.keys.retained;
   }

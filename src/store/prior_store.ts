@@ -15,6 +15,7 @@ export interface StoreSummary {
   readonly revision: number;
   readonly compactedRevision: number;
   readonly keyCount: number;
+  readonly pastGeneration: number;
   readonly settings: Settings;
   readonly rules: Rules;
   readonly spaces: Spaces;
@@ -31,6 +32,7 @@ export function summarizeStore(state: StoreState): StoreSummary {
     revision,
     compactedRevision,
     keyCount,
+    pastGeneration: keys.past.generation,
     settings,
     rules,
     spaces,
@@ -71,8 +73,10 @@ export class PriorStore {
       case "rangeHistory":
       case "revisionAt":
       case "times":
-      case "deployments":
         return keys.isUncompacted;
+      case "deployments":
+      case "keptRevisionAt":
+        return keys.past.generation === this.summary.pastGeneration;
       case "settings":
       case "aliases":
         return true;

@@ -1,6 +1,6 @@
 /** Serves gets and key history queries, at the current revision or an older one. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import { successor } from "../lib/key_order.ts";
+import { rangeOfKey, successor } from "../lib/key_order.ts";
 import type {
   Annotation,
   CountQuery,
@@ -26,11 +26,11 @@ import {
 } from "../wire/mod.ts";
 import type { KeyTypes } from "./key_types.ts";
 import type { ReadableKeys, KeyVisitor } from "./readable_keys.ts";
-import { noRow } from "./memory/mod.ts";
+import { noRow, type Row } from "./memory/mod.ts";
 import type { WorkBudget } from "./work.ts";
 import { gapAround } from "./skipped_revisions.ts";
 import { pageSize } from "../lib/simulation.ts";
-import type { RevisionTimes } from "./revision_times.ts";
+import type { KeySpace } from "./key_space.ts";
 
 export function serveGet(keys: ReadableKeys, query: GetQuery, responses: ByteWriter): void {
   const { revision } = keys;
@@ -44,30 +44,38 @@ const historyHeadBytesMax = 64;
 
 /**
  * Stops at the query's limit or the response size limit, but always includes the first item. With a `filter`, the
- * response has the authors and the annotations.
+ * response has the authors and the annotations, and reports the oldest kept revision of the key as the compacted one.
  */
 export function serveHistory(
   keys: ReadableKeys,
   query: Omit<HistoryQuery, "kind">,
   responses: ByteWriter,
-  filter: Pick<HistoryFilter, "after" | "author"> | null = null,
+  filter: HistoryFilter | null = null,
 ): void {
-  const { after = 0, author: wanted = noAuthor } = filter ?? {};
+  const { after = 0, afterSecond = 0, author: wanted = noAuthor } = filter ?? {};
   const { below, limit } = query;
   const { compactedRevision } = keys.history;
-  const { versions } = keys;
-  const newest = keys.newest(query.key);
+  const { versions, past } = keys;
+  const { rows } = versions;
+  const key = keys.table.find(query.key);
   const pageVersions: EncodableState[] = [];
   const authors: string[] = [];
   const annotations: (Annotation | null)[] = [];
   let bytes = 0;
   let more = false;
-  let row = below === null ? newest : versions.at(newest, below - 1);
-  for (; row !== noRow && versions.rows.modRevision(row) > after; row = versions.rows.previous(row)) {
+  /** Where the history ends, the kept versions go on. No readable revision shows a compacted tombstone. */
+  const orKept = (row: Row, upTo: number): Row =>
+    row === noRow || (versions.isTombstone(row) && rows.modRevision(row) <= compactedRevision)
+      ? past.kept.rowUpTo(key, Math.min(upTo, compactedRevision))
+      : row;
+  const upTo = (below ?? Infinity) - 1;
+  let row = orKept(versions.at(keys.newest(query.key), upTo), upTo);
+  for (; row !== noRow && rows.modRevision(row) > after; row = orKept(rows.previous(row), rows.modRevision(row) - 1)) {
+    const isKeptOnly = afterSecond > 0 && rows.modRevision(row) <= compactedRevision;
+    if (isKeptOnly && (past.kept.secondOf(rows.modRevision(row)) ?? Infinity) <= afterSecond) break;
     const { author, annotation, bytes: attribution } = versions.attributionOf(row);
     if (wanted !== noAuthor && author !== wanted) continue;
     const state = versions.state(row);
-    if (state.version === 0 && state.modRevision <= compactedRevision) break; // invisible at any readable revision
     const itemBytes = historyItemBytes(versions.rows.length(row)) + (filter === null ? 0 : 3 + attribution.length);
     more = pageVersions.length === limit || (pageVersions.length > 0 && bytes + itemBytes > rangeResponseBytesMax);
     if (more) break;
@@ -80,28 +88,30 @@ export function serveHistory(
   const response = { revision: keys.revision, compactedRevision, more, versions: pageVersions };
   if (filter === null) return writeHistoryResponse(responses, response);
   const isAnnotated = annotations.some((annotation) => annotation !== null);
-  writeAuthoredHistoryResponse(responses, { ...response, authors, annotations: isAnnotated ? annotations : [] });
+  const oldest = Math.min(compactedRevision, past.floorOf(rangeOfKey(query.key)));
+  writeAuthoredHistoryResponse(responses, {
+    ...response,
+    compactedRevision: oldest,
+    authors,
+    annotations: isAnnotated ? annotations : [],
+  });
 }
 
 const neverWritten = { modRevision: 0, isDelete: false, lease: 0, second: null, author: noAuthor, annotation: null };
 
-export function serveLastWrite(
-  keys: ReadableKeys,
-  times: RevisionTimes,
-  query: LastWriteQuery,
-  responses: ByteWriter,
-): void {
+export function serveLastWrite(keys: ReadableKeys, all: KeySpace, query: LastWriteQuery, responses: ByteWriter): void {
   const { versions } = keys;
   const revision = query.revision ?? keys.revision;
   if (!isReadable(keys, revision, responses)) return;
-  const row = versions.at(keys.newest(query.key), revision);
+  let row = versions.at(keys.newest(query.key), revision);
+  if (versions.isTombstone(row) && versions.rows.modRevision(row) <= all.history.compactedRevision)
+    row = all.past.kept.rowAt(keys.table.find(query.key), revision);
+  if (row === noRow) return writeLastWriteResponse(responses, keys.revision, neverWritten);
   const modRevision = versions.rows.modRevision(row);
   const isDelete = versions.isTombstone(row);
-  if (row === noRow || (isDelete && modRevision <= keys.history.compactedRevision))
-    return writeLastWriteResponse(responses, keys.revision, neverWritten);
   const { author, annotation } = versions.attributionOf(row);
   const { lease } = versions.metadata(isDelete ? versions.rows.previous(row) : row);
-  const second = times.secondOf(modRevision);
+  const second = all.secondOf(modRevision);
   writeLastWriteResponse(responses, keys.revision, { modRevision, isDelete, lease, second, author, annotation });
 }
 

@@ -1,12 +1,14 @@
 /** Serves the queries of one request in order. Stops at the end of a slice, and can resume on the same state. */
 import { assert, unreachable } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
+import { rangeOfKey } from "../lib/key_order.ts";
 import {
   type CreatedQuery,
   type HistoryFilter,
   type Query,
   QueryCursor,
   type RangeQuery,
+  type RevisionAt,
   type TurnQuery,
   writeAliasesResponse,
   writeDeploymentsResponse,
@@ -21,6 +23,7 @@ import type { KeySpace } from "./key_space.ts";
 import { serveLease, serveLeases, type LeaseClock } from "./lease_queries.ts";
 import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
 import type { OrderCache } from "./order_cache.ts";
+import { keysAt } from "./past/mod.ts";
 import { serveCount, serveGet, serveHistory, isReadable, serveLastWrite, serveTypes } from "./queries.ts";
 import { serveCreated, serveTurn } from "./queue_queries.ts";
 import { serveRangeHistory } from "./range_history.ts";
@@ -146,11 +149,14 @@ export class QueryExecutor {
   private serve(query: Query, source: ReadSource, options: ReadOptions): ReadStatus {
     const { responses } = this;
     const { state, before } = source;
-    const { clock, onPage, budget = unlimited } = options;
+    const { clock, budget = unlimited } = options;
     const isLeaseQuery = query.kind === "lease" || query.kind === "leases";
     if (isLeaseQuery ? source.isApplying : before?.canServe(query) === false) return "unsettled";
-    const keys = before?.keys ?? state.keys;
-    if (query.kind === "range") return this.serveRange(query, keys, options);
+    const keys = keysFor(query, state.keys, before?.keys ?? state.keys);
+    // A kept revision needs no hold, and a hold of it would stop all compaction.
+    const isCompacted = keys.history.compactedRevision < state.keys.history.compactedRevision && keys !== before?.keys;
+    const onPage = isCompacted ? undefined : options.onPage;
+    if (query.kind === "range") return this.serveRange(query, keys, options, onPage);
     if (budget.isSpent && !isCheap(query)) return "unfinished";
     const start = responses.length;
     switch (query.kind) {
@@ -164,13 +170,16 @@ export class QueryExecutor {
         serveHistory(keys, query, responses, { ...query.filter, after: newestOmitted(state, query.filter) });
         break;
       case "lastWrite":
-        serveLastWrite(keys, state.keys.times, query, responses);
+        serveLastWrite(keys, state.keys, query, responses);
         break;
       case "types":
         serveTypes(keys, state.keys.types, query, responses);
         break;
       case "deployments":
-        writeDeploymentsResponse(responses, { revision: keys.revision, prefixes: [] });
+        writeDeploymentsResponse(responses, { revision: keys.revision, prefixes: keys.past.deploymentsOf(query) });
+        break;
+      case "keptRevisionAt":
+        writeRevisionAtResponse(responses, keys.revision, keptRevisionAt(keys, query));
         break;
       case "rangeHistory": {
         const decodedBytesMax = options.room?.pageBytesMax ?? Infinity;
@@ -211,7 +220,7 @@ export class QueryExecutor {
         writeTimesResponse(
           responses,
           keys.revision,
-          query.revisions.map((revision) => (revision > keys.revision ? null : state.keys.times.secondOf(revision))),
+          query.revisions.map((revision) => (revision > keys.revision ? null : state.keys.secondOf(revision))),
         );
         break;
       case "changes":
@@ -246,9 +255,16 @@ export class QueryExecutor {
     return isComplete;
   }
 
-  private serveRange(query: RangeQuery, keys: ReadableKeys, options: ReadOptions): ReadStatus {
-    const { onPage, budget = unlimited, room } = options;
+  private serveRange(
+    query: RangeQuery,
+    keys: ReadableKeys,
+    options: ReadOptions,
+    onPage: ReadOptions["onPage"],
+  ): ReadStatus {
+    const { budget = unlimited, room } = options;
     const revision = query.revision ?? keys.revision;
+    // A kept revision can be dropped between two slices of a page.
+    if (this.page !== null && revision < keys.history.compactedRevision) return "unsettled";
     if (!isReadable(keys, revision, this.responses)) return "answered";
     const page = this.page ?? new RangePage(query, this.responses, keys.revision, room?.pageBytesMax);
     const isComplete = page.fill(keys, budget);
@@ -256,6 +272,26 @@ export class QueryExecutor {
     if (isComplete ? page.hasMore : query.revision !== null) onPage?.(revision); // the listing continues there
     return isComplete ? "answered" : "unfinished";
   }
+}
+
+/** Turns to the past of a deployed prefix for a query at a compacted revision. */
+function keysFor(query: Query, all: KeySpace, visible: ReadableKeys): ReadableKeys {
+  const { kind } = query;
+  if (all.past.isEmpty) return visible;
+  if (kind === "get" || kind === "lastWrite") return keysAt(all, visible, rangeOfKey(query.key), query.revision);
+  return kind === "range" || kind === "count" || kind === "types"
+    ? keysAt(all, visible, query, query.revision)
+    : visible;
+}
+
+function keptRevisionAt(
+  { past, revision }: ReadableKeys,
+  query: Extract<Query, { kind: "keptRevisionAt" }>,
+): RevisionAt {
+  const change = past.changeAt(query, query.second);
+  if (change === null || change.revision > revision || (change.nextSecond ?? 0) > query.horizon)
+    return { outcome: "tooOld", revision: 0, second: null };
+  return { outcome: "found", revision: change.revision, second: change.nextSecond };
 }
 
 /** The newest revision that is too old for `filter`. A revision without a time may be recent, so it is listed. */

@@ -21,7 +21,8 @@ import {
   writeRangeHistoryResponse,
 } from "../wire/mod.ts";
 import { changeOf } from "./changes.ts";
-import { lowerBound, noRow, type Row, upperBound, type Versions } from "./memory/mod.ts";
+import { type KeyNumber, lowerBound, noRow, type Row, upperBound, type Versions } from "./memory/mod.ts";
+import { unlisted } from "./past/mod.ts";
 import type { ReadableKeys } from "./readable_keys.ts";
 import type { WorkBudget } from "./work.ts";
 import { costOf } from "../lib/memory/mod.ts";
@@ -48,9 +49,10 @@ export function serveRangeHistory(
   responses: ByteWriter,
   limits: RangeHistoryLimits,
 ): void {
-  const { compactedRevision } = keys.history;
-  const page = new Page(keys, query, { ...limits, after: Math.max(limits.after, compactedRevision) });
-  const next = page.fill();
+  const historyStart = keys.history.compactedRevision;
+  const compactedRevision = Math.min(historyStart, keys.past.floorOf(query));
+  const page = new Page(keys, query, { ...limits, after: Math.max(limits.after, historyStart) });
+  const next = page.fill() ?? page.fillKept(Math.max(limits.after, compactedRevision)) ?? atEnd;
   limits.budget.spend(page.scanned);
   const { changes, isPaused } = page;
   writeRangeHistoryResponse(responses, { revision: keys.revision, compactedRevision, next, isPaused, changes });
@@ -71,8 +73,8 @@ class Page {
     private readonly limits: RangeHistoryLimits,
   ) {}
 
-  /** Returns the position of the next page. */
-  fill(): ChangesPosition {
+  /** Returns the position of the next page; null at the end of the history. */
+  fill(): ChangesPosition | null {
     const { history, table } = this.keys;
     const { from } = this.query;
     const first = history.firstFrom(this.limits.after + 1);
@@ -91,7 +93,39 @@ class Page {
       if (stop !== null) return { revision, skip: stop - begin };
       end = begin;
     }
-    return atEnd;
+    return null;
+  }
+
+  /** Continues with the compacted changes above `after` that a deployed prefix keeps. Returns what {@link fill} does. */
+  fillKept(after: number): ChangesPosition | null {
+    const { history, table, versions, past } = this.keys;
+    const { from, filter, limit } = this.query;
+    const start = Math.min(from.revision, history.compactedRevision);
+    if (start <= after) return null;
+    const position = { revision: start, ordinal: start === from.revision ? from.skip : 0 };
+    const candidates = past.kept.candidatesFrom(position, this.query);
+    table.setBounds(this.query);
+    let listed = 0;
+    for (const { key, row, revision, ordinal, second } of candidates) {
+      if (revision <= after || (second ?? Infinity) <= filter.afterSecond) break;
+      const here = { revision, skip: Math.max(0, ordinal) };
+      this.isPaused = this.scanned >= pageSize(changesScanMax);
+      if (this.isPaused) return here;
+      this.scanned++;
+      if (ordinal === unlisted || row === noRow || !this.isInRange(key)) continue;
+      if (filter.author !== noAuthor && versions.attributionOf(row).author !== filter.author) continue;
+      const isFirst = revision !== listed;
+      if ((isFirst && this.revisionCount === limit) || !this.add(row, past.kept.rowUpTo(key, revision - 1)))
+        return isFirst ? { revision, skip: revision === from.revision ? from.skip : 0 } : here;
+      if (isFirst) this.revisionCount++;
+      listed = revision;
+    }
+    return null;
+  }
+
+  private isInRange(key: KeyNumber): boolean {
+    const { table } = this.keys;
+    return table.compare(key, lowerBound) >= 0 && (this.query.end === null || table.compare(key, upperBound) < 0);
   }
 
   private revisionAt(offset: number): number {
@@ -114,8 +148,8 @@ class Page {
 
   /** Adds the matching changes of one revision. Returns the offset at which the page ends, or null if it goes on. */
   private addRevision({ begin, end }: { readonly begin: number; readonly end: number }): number | null {
-    const { history, table, versions } = this.keys;
-    const { filter, limit, end: rangeEnd } = this.query;
+    const { history, versions } = this.keys;
+    const { filter, limit } = this.query;
     const isOtherAuthor =
       filter.author !== noAuthor && versions.attributionOf(history.at(end - 1)).author !== filter.author;
     let isListed = false;
@@ -125,9 +159,9 @@ class Page {
       this.scanned++;
       if (isOtherAuthor) return null;
       const row = history.at(offset);
-      const key = versions.rows.key(row);
-      if (table.compare(key, lowerBound) < 0 || (rangeEnd !== null && table.compare(key, upperBound) >= 0)) continue;
-      if ((!isListed && this.revisionCount === limit) || !this.add(row)) return isListed ? offset : begin;
+      if (!this.isInRange(versions.rows.key(row))) continue;
+      if ((!isListed && this.revisionCount === limit) || !this.add(row, versions.rows.previous(row)))
+        return isListed ? offset : begin;
       if (!isListed) this.revisionCount++;
       isListed = true;
     }
@@ -135,16 +169,12 @@ class Page {
   }
 
   /** Returns false if the change does not fit. The first change always fits. */
-  private add(row: Row): boolean {
+  private add(row: Row, previous: Row): boolean {
     const { keys, changes } = this;
     const { table, versions } = keys;
     const { author, annotation } = versions.attributionOf(row);
     const change = this.query.values
-      ? changeOf(
-          keys,
-          { row, previous: versions.rows.previous(row) },
-          { previous: true, authors: true, annotations: true },
-        )
+      ? changeOf(keys, { row, previous }, { previous: true, authors: true, annotations: true })
       : {
           key: table.bytes(versions.rows.key(row)),
           state: { ...versions.metadata(row), value: noBytes },

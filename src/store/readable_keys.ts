@@ -2,6 +2,7 @@
 import type { KeyRange } from "../wire/mod.ts";
 import type { CreationOrders } from "./creation_order.ts";
 import type { KeyNumber, KeyTable, Row, Versions } from "./memory/mod.ts";
+import type { Past } from "./past/mod.ts";
 import type { WorkBudget } from "./work.ts";
 import type { RetainedChanges } from "./views/mod.ts";
 
@@ -27,6 +28,7 @@ export interface ReadableKeys {
   /** The keys that the compacted revision changed; empty if they were not retained. */
   readonly compactedKeys: { readonly keys: readonly string[] };
   readonly retained: Pick<RetainedChanges, "find">;
+  readonly past: Past;
   readonly creationOrders: CreationOrders;
   /** The 64-bit etcd ID of a lease, or 0. */
   aliasOf(lease: number): bigint;

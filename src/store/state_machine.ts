@@ -24,7 +24,7 @@ export type { ImageSink, ImageSource, ReadStatus, ReadOptions };
 
 /** Bytes. */
 export interface StoreMemory {
-  /** The live keys and their values. Quotas apply to this figure. */
+  /** The live keys and their values, their types, and the compacted versions that deployed prefixes keep. */
   readonly data: number;
   /** The memory that holds values, including cached ones. */
   readonly values: number;
@@ -71,6 +71,8 @@ export interface KeyValueStore {
   applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean;
   /** The cost of all slices so far, in keys. It is not part of the replicated state. */
   readonly applyCost: number;
+  /** Whether the command `erase` may find something to drop. */
+  readonly hasErasableRecords: boolean;
   /** Whether an entry is partly applied. */
   readonly isApplying: boolean;
   /** Set while the entry waits for values from disk, possibly before it has begun. If that value is corrupt, the entry never continues. */

@@ -46,6 +46,9 @@ import { commandCost, WorkBudget } from "./work.ts";
 import { mark } from "../lib/simulation.ts";
 import { responseBytesOf } from "./result_size.ts";
 
+/** The memory of the record of a type, besides its key. Bytes. */
+const typeOverheadBytes = 100;
+
 export class Store implements KeyValueStore {
   files: StoreFiles | null = null;
   private state: StoreState;
@@ -149,6 +152,11 @@ export class Store implements KeyValueStore {
     return this.summary !== null;
   }
 
+  get hasErasableRecords(): boolean {
+    const { past, types } = this.state.keys;
+    return types.size > 0 || past.hasRevisionsBefore(this.compactedRevision + 1);
+  }
+
   get applyCost(): number {
     return this.budget.total;
   }
@@ -162,7 +170,7 @@ export class Store implements KeyValueStore {
   }
 
   get dataBytes(): number {
-    return (this.restoring ?? this.state).keys.dataBytes;
+    return (this.restoring ?? this.state).keys.quotaBytes;
   }
 
   get historyBytes(): number {
@@ -170,14 +178,18 @@ export class Store implements KeyValueStore {
   }
 
   get memory(): StoreMemory {
-    const { dataBytes, largeDataBytes, versions, history, table } = (this.restoring ?? this.state).keys;
+    const { keys } = this.restoring ?? this.state;
+    const { versions, history, table, outlasting, past, types } = keys;
+    const dataBytes = keys.dataBytes + outlasting.bytes + types.bytes;
+    const largeDataBytes = keys.largeDataBytes + outlasting.largeBytes;
+    const indexBytes = versions.attributions.messagesHeldBytes + past.indexBytes + typeOverheadBytes * types.size;
     const large = this.storage?.segments.isEnabled === true ? versions.large : null;
     const segments = this.storage?.segments.bytes ?? 0;
     const { viewCount, viewed } = this.state.keys.viewUsage;
     return {
       data: dataBytes,
       history: history.bytes,
-      pinnedData: dataBytes - (large === null ? 0 : largeDataBytes) + versions.attributions.messagesHeldBytes,
+      pinnedData: dataBytes - (large === null ? 0 : largeDataBytes) + indexBytes,
       pinnedHistory: history.bytes - (large === null ? 0 : history.largeBytes),
       retained: this.retained.bytes,
       responses: this.state.sessions.bytes,

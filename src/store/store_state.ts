@@ -49,13 +49,14 @@ export class StoreState {
     const aliases = this.keys.leases.aliases.hashNumbers();
     const compacted = this.keys.compactedKeys.hashNumbers();
     const types = this.keys.types.hashNumbers();
+    const past = this.keys.past.hashNumbers();
     return () => {
       const stored = Object.values(storedSettings(settings)).map(Number);
       // Format (0.1.0): the state of later levels is omitted while it is empty, so that a store keeps its hash.
       const agreed =
         level === 0 ? [] : [level, ...rules.hashNumbers(), ...spaces.hashNumbers(), ...records.hashNumbers()];
       return keys
-        .with([...stored, ...sessions, ...leases, ...agreed, ...aliases, ...compacted, ...times, ...types])
+        .with([...stored, ...sessions, ...leases, ...agreed, ...aliases, ...compacted, ...times, ...types, ...past])
         .digest();
     };
   }

@@ -187,6 +187,15 @@ export const commandTable = {
   /** Only inside a transaction, like `deployment`: see configuration_codec.ts. */
   types: { number: 26, level: featureLevels.configurations, sender: "keyUser" },
   deployment: { number: 27, level: featureLevels.configurations, sender: "keyUser" },
+  /** Drops what has outlasted compaction, up to this revision or the compacted one, whichever is lower. */
+  erase: define({
+    number: 28,
+    level: featureLevels.configurations,
+    sender: "root",
+    action: "erase the kept deployments",
+    body: u53,
+    describe: (revision) => ({ fields: { revision }, text: `erase kept deployments up to revision ${revision}` }),
+  }),
 } as const satisfies Record<string, CommandDefinition | HandWritten>;
 
 export type CommandKind = keyof typeof commandTable;
@@ -202,6 +211,7 @@ export const writeRecordChanges = writerOf(commandTable.records);
 export const writeTime = writerOf(commandTable.time);
 export const writeEvict = writerOf(commandTable.evict);
 export const writeAuthor = writerOf(commandTable.author);
+export const writeErase = writerOf(commandTable.erase);
 export const writeSeal = writerOf(commandTable.seal);
 
 export const decodeCompact = decoderOf(commandTable.compact);
@@ -211,6 +221,7 @@ export const decodeSpaceChange = decoderOf(commandTable.space);
 export const decodeRecordChanges = decoderOf(commandTable.records);
 export const decodeTime = decoderOf(commandTable.time);
 export const decodeEvict = decoderOf(commandTable.evict);
+export const decodeErase = decoderOf(commandTable.erase);
 export const decodeAuthor = decoderOf(commandTable.author);
 
 /** A writer does not know the cluster's level, so it leaves that check to the node. */

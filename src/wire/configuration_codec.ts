@@ -124,7 +124,7 @@ export type DeploymentsQuery = ValueOf<typeof deploymentsQueryBody>;
 
 /** A revision with the operation `deployment`. */
 export type StoredDeployment = ValueOf<typeof storedDeployment>;
-const storedDeployment = fields({
+export const storedDeployment = fields({
   /** Counts the deployments of a prefix, from 1. For a rollback, the deployment that it has restored. */
   number: u53,
   isRollback: bool,

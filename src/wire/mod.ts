@@ -30,4 +30,5 @@ export * from "./settings_codec.ts";
 export * from "./space_codec.ts";
 export * from "./time_codec.ts";
 export * from "./txn_codec.ts";
+export * from "./uncompacted_check.ts";
 export * from "./copy_codec.ts";

@@ -206,6 +206,18 @@ const queryTable = {
     body: deploymentsQueryBody,
     validate: (range) => validateRange("read the deployments", range),
   }),
+  /** Like `revisionAt` before the history begins: the last kept change by then of a deployed prefix that contains the range. */
+  keptRevisionAt: define({
+    number: 34,
+    body: fields({
+      kind: constant("keptRevisionAt"),
+      second: u53,
+      horizon: u53,
+      start: shortBytes,
+      end: orNull(shortBytes, noBytes),
+    }),
+    validate: (range) => validateRange("read at a time", range),
+  }),
 };
 
 const byNumber: QueryDefinition<Query>[] = [];
@@ -243,6 +255,7 @@ export const writeCreatedQuery = writerOf(queryTable.created);
 export const writeTurnQuery = writerOf(queryTable.turn);
 export const writeTypesQuery = writerOf(queryTable.types);
 export const writeDeploymentsQuery = writerOf(queryTable.deployments);
+export const writeKeptRevisionAtQuery = writerOf(queryTable.keptRevisionAt);
 const writePastGet = writerOf(queryTable.getAt);
 
 /** Throws a {@link ProaError} when the key is empty or too long. */

@@ -46,6 +46,10 @@ import {
   writeTxnQuery,
   type Annotation,
   writeAnnotated,
+  type TypeChange,
+  writeDeployment,
+  writeErase,
+  writeTypeChanges,
 } from "../../src/wire/mod.ts";
 
 export type Bytes = Uint8Array | string;
@@ -58,6 +62,7 @@ export type TestCommand =
   | { readonly kind: "set"; readonly settings: Partial<Settings> }
   | { readonly kind: "lease"; readonly command: LeaseCommand }
   | { readonly kind: "evict"; readonly upTo: number }
+  | { readonly kind: "erase"; readonly revision: number }
   | { readonly kind: "time"; readonly second: number }
   | { readonly kind: "author"; readonly name: string }
   | { readonly kind: "annotated"; readonly annotation: Annotation; readonly command: TestCommand }
@@ -90,6 +95,8 @@ export interface TestTxn {
 /** What a transaction may hold. */
 export type TestOperation =
   | Extract<TestCommand, { kind: "put" | "delete" | "deleteRange" }>
+  | { readonly kind: "deployment"; readonly prefix: Bytes; readonly restores?: number }
+  | { readonly kind: "types"; readonly changes: readonly TypeChange[] }
   | { readonly kind: "get"; readonly key: Bytes }
   | { readonly kind: "range"; readonly start: Bytes; readonly end: Bytes | null; readonly limit: number };
 
@@ -115,6 +122,17 @@ export function delRange(start: Bytes, end: Bytes | null): Extract<TestCommand, 
 
 export function compact(revision: number): TestCommand {
   return { kind: "compact", revision };
+}
+
+/** A transaction that deploys `prefix`, or with `restores` rolls it back. */
+export function deploy(
+  prefix: string,
+  operations: readonly TestOperation[],
+  { restores = 0, message = "" } = {},
+): TestCommand {
+  const then = [...operations, { kind: "deployment", prefix, restores } as const];
+  const annotation = { isDeployment: true, message };
+  return { kind: "annotated", annotation, command: { kind: "txn", compare: [], then, else: [] } };
 }
 
 export function writeCommand(writer: ByteWriter, command: TestCommand): void {
@@ -146,6 +164,9 @@ export function writeCommand(writer: ByteWriter, command: TestCommand): void {
     case "evict":
       writeEvict(writer, command.upTo);
       return;
+    case "erase":
+      writeErase(writer, command.revision);
+      return;
     case "annotated":
       writeAnnotated(writer, encodeCommands([command.command]), command.annotation);
       return;
@@ -176,7 +197,10 @@ function branchOf(operations: readonly TestOperation[]): Uint8Array {
       const { start, end, limit } = operation;
       writeRange(query, { start: bytes(start), end: end === null ? null : bytes(end), limit, keysOnly: false });
     } else {
-      writeCommand(branch, operation);
+      if (operation.kind === "types") writeTypeChanges(branch, operation.changes);
+      else if (operation.kind === "deployment")
+        writeDeployment(branch, { prefix: bytes(operation.prefix), restores: operation.restores ?? 0 });
+      else writeCommand(branch, operation);
       continue;
     }
     writeTxnQuery(branch, query.peek());

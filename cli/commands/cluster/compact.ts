@@ -11,7 +11,8 @@ import { nodesText } from "../../../src/lib/phrases.ts";
 
 export async function compact({ revision, erase, yes }: RequestOf<"cluster compact">, context: Context): Promise<void> {
   const limit = revision === undefined ? "the current revision" : `revision ${revision}`;
-  const question = `Discard the history of the space ${context.globals.space ?? "default"} before ${limit}?`;
+  const history = erase ? "the history and the deployments" : "the history";
+  const question = `Discard ${history} of the space ${context.globals.space ?? "default"} before ${limit}?`;
   try {
     await confirmAtTerminal({ yes }, context.output, async () => {
       if (revision !== undefined && !erase) await checkRevision(revision, context);
@@ -39,7 +40,12 @@ async function compactAndErase(revision: number | undefined, context: Context): 
       hint: ["repeat the command when all members are healthy: ", proa`doctor`],
       cause,
     });
-  const { nodes } = await admin.erase().catch((error: unknown) => {
+  const erasure = admin.erase({ revision }).catch((error: unknown) => {
+    // Compatibility (0.7.0): its nodes reject the revision, and a cluster with such a node keeps no deployments.
+    if (revision === undefined || !(error instanceof ProaError) || error.code !== "INVALID_REQUEST") throw error;
+    return admin.erase();
+  });
+  const { nodes } = await erasure.catch((error: unknown) => {
     throw error instanceof ProaError
       ? notErased(error.code === "OUTCOME_UNKNOWN" ? "no response arrived in time" : error.message, error)
       : error;

@@ -97,7 +97,7 @@ function parseAssignment(text: string): readonly [string, number | string] {
 /** The question to ask before `changes` are applied; null if they lower no retention. */
 export function retentionQuestion(current: JsonSettings, changes: JsonSettings): string | null {
   const lowered = mapSettings(changes, (value, row, name) => {
-    const [from, to] = [current[name] ?? "none", value].map((each) => readSetting(each, row) ?? 0);
+    const [from, to] = [current[name] ?? row.default, value].map((each) => readSetting(each, row) ?? 0);
     if (row.retains === undefined || Number(to) >= Number(from)) return undefined;
     return { data: row.retains, step: `${name} from ${textOf(current[name], row)} to ${textOf(value, row)}` };
   });

@@ -215,7 +215,7 @@ export class RangeReader {
   }
 
   private query(append: (writer: ByteWriter) => void, count = 1): ReturnType<StoreAccess["read"]> {
-    return this.store.read(append, count, this.consistency);
+    return this.store.readAt(this.at, append, count, this.consistency);
   }
 
   /** Pins later reads to the revision of the first response. */

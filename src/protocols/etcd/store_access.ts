@@ -15,8 +15,10 @@ import {
   noBytes,
   onceStatusError,
   readResult,
+  readUncompactedCheck,
   writeOnce,
   writeTxn,
+  writeUncompactedCheck,
 } from "../../wire/mod.ts";
 import { AvailabilityProbe } from "./availability.ts";
 import { CallMarks } from "./call_marks.ts";
@@ -202,6 +204,18 @@ export class StoreAccess {
     const responses = this.submit(templateOf("read", this.effectiveConsistency(consistency)), append, count);
     if (floor === 0) return responses;
     return responses.then((reader) => (isResponseSince(reader, floor) ? reader : this.read(append, count)));
+  }
+
+  /** Like {@link read}, for queries at `revision`; null for the current one. As in etcd, a compacted revision always fails. */
+  async readAt(revision: number | null, append: Append, count: number, consistency: Consistency): Promise<ByteReader> {
+    if (revision === null) return this.read(append, count, consistency);
+    const appendChecked: Append = (writer) => {
+      writeUncompactedCheck(writer, revision);
+      append(writer);
+    };
+    const responses = await this.read(appendChecked, count + 1, consistency);
+    readUncompactedCheck(responses);
+    return responses;
   }
 
   /** A copy of the results of `count` commands, which share one log entry. The commands must not change keys. */

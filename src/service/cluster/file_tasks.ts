@@ -5,19 +5,19 @@
 import { requestOf } from "../../api/build_request.ts";
 import type { Json } from "../../api/types.ts";
 import { written } from "../../lib/byte_writer.ts";
-import { nullIfFailed } from "../../lib/errors.ts";
+import { nullIfFailed, ProaError } from "../../lib/errors.ts";
 import { within } from "../../lib/sleep.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { memberIds } from "../../api/cluster_view.ts";
 import { catchInternalErrors } from "../../net/http/failure_boundary.ts";
 import { randomHex } from "../../runtime/platform.ts";
-import { readResult, writeEvict } from "../../wire/mod.ts";
-import { awaitApplied, type Call, remainingMs, submitHere } from "../call.ts";
+import { readResult, writeErase, writeEvict } from "../../wire/mod.ts";
+import { awaitApplied, type Call, remainingMs, submit, submitHere } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { operation, requireLeader } from "../operation.ts";
 
-type FileTask = Json<"fileTask">;
+type ErasureTask = Json<"erasureTask">;
 type TaskResult = Json<"fileTaskResult">;
 type NodeResult = TaskResult["nodes"][number];
 
@@ -84,20 +84,24 @@ function scrubOn(
 }
 
 /** The caller compacts the history first. */
-export function eraseDeleted(call: Call, { id = newTaskId(call), local = false }: FileTask): Promise<TaskResult> {
-  return local ? eraseHere(call, id) : eraseEverywhere(call, id);
+export function eraseDeleted(
+  call: Call,
+  { id = newTaskId(call), local = false, revision }: ErasureTask,
+): Promise<TaskResult> {
+  return local ? eraseHere(call, id) : eraseEverywhere(call, { id, revision });
 }
 
-const eraseEverywhere = operation<string, TaskResult>({
+const eraseEverywhere = operation<{ readonly id: string; readonly revision: number | undefined }, TaskResult>({
   action: "erase",
   need: "root",
   audit: () => ({ event: "erase" }),
-  forward: (id) => requestOf("POST /v1/erase", { body: { id } }),
-  async run(call, id) {
+  forward: (body) => requestOf("POST /v1/erase", { body }),
+  async run(call, { id, revision }) {
     const { node, group } = call.context;
     requireLeader(call);
     if (!node.integrity.hasErasure(group, id)) {
       await awaitApplied(call);
+      await eraseKeptRecords(call, revision);
       // The stored response of a transaction holds the values that it has read.
       await submitHere(call, written(writeEvict, node.lastStoredResponse(group)), readResult);
     }
@@ -124,7 +128,23 @@ export async function eraseIfPossible(call: Call): Promise<void> {
   if (!node.hosts(group)) return;
   const deadline = clock.now() + remainingMs(call) / 2;
   await awaitApplied({ ...call, deadline: Math.min(deadline, clock.now() + inactiveTimeoutMs) }).catch(nullIfFailed);
+  await eraseKeptRecords({ ...call, deadline }).catch((error: unknown) => {
+    if (!(error instanceof ProaError)) throw error;
+    call.context.logger.log("error", "deleted data not erased", { reason: error.message });
+  });
   await eraseOn({ ...call, deadline }, [node.id], newTaskId(call));
+}
+
+/** Drops the compacted past of deployed prefixes on every member. Resolves once this node has applied that. */
+async function eraseKeptRecords(call: Call, revision = Number.MAX_SAFE_INTEGER): Promise<void> {
+  const { node, group } = call.context;
+  if (!node.hosts(group) || !node.hasErasableRecords(group)) return;
+  await submit(
+    call,
+    { kind: "write", consistency: "linearizable", count: 1, body: written(writeErase, revision) },
+    readResult,
+  );
+  await awaitApplied(call);
 }
 
 function eraseOn(call: Call, ids: readonly NodeId[], id: string): Promise<readonly NodeResult[]> {

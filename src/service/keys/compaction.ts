@@ -1,11 +1,10 @@
 /** Compacts the history on request. Only the leader knows whether a revision exists yet. */
 import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { readResult, writeCompact } from "../../wire/mod.ts";
-import { type Call, awaitApplied, reauthorize, submitHere } from "../call.ts";
+import { readHistoryResponse, readResult, writeCompact, writeHistory } from "../../wire/mod.ts";
+import { type Call, awaitApplied, query, reauthorize, submitHere } from "../call.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { requestOf } from "../../api/build_request.ts";
-import { listVersions } from "./history.ts";
 
 /** Discards the versions before a revision. Rejects with FUTURE_REVISION or COMPACTED. */
 export const compactHistory = operation<number, { readonly revision: number; readonly compacted_revision: number }>({
@@ -26,7 +25,12 @@ const anyVersion = { key: Uint8Array.of(0), below: null, limit: 1 };
 async function compact(call: Call, target: number): Promise<number> {
   // This node may have been deposed, or may not have applied the writes of its predecessor.
   if (target > call.context.node.view(call.context.group).revision) await awaitApplied(call);
-  const { revision, compactedRevision } = await listVersions(call, { ...anyVersion, consistency: "stale" });
+  const { revision, compactedRevision } = await query(
+    call,
+    "stale",
+    (writer) => writeHistory(writer, anyVersion),
+    readHistoryResponse,
+  );
   if (target > revision)
     throw new ProaError(
       "FUTURE_REVISION",

@@ -4,9 +4,9 @@
  */
 import { createHash } from "node:crypto";
 import type { Json, Query } from "../../api/types.ts";
-import { ByteWriter, written } from "../../lib/byte_writer.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
 import { percentEncode } from "../../lib/key_text.ts";
-import { readEncodedRange, writeRange } from "../../wire/mod.ts";
+import { readEncodedRange, readUncompactedCheck, writeRange, writeUncompactedCheck } from "../../wire/mod.ts";
 import { awaitApplied, submit } from "../call.ts";
 import { operation } from "../operation.ts";
 import { slicesOf } from "../slices.ts";
@@ -17,9 +17,22 @@ export const digestPage = operation<Query<"GET /v1/digest">, Json<"digest">>({
   async run(call, { start = new Uint8Array(0), limit = null, revision = null }) {
     const { node, group } = call.context;
     if (revision !== null && node.hosts(group) && revision > node.view(group).revision) await awaitApplied(call);
-    const body = written(writeRange, { start, end: null, limit, keysOnly: false, revision });
-    const batch = { kind: "read", consistency: "stale", count: 1, body, isLocal: true } as const;
-    const page = await submit(call, batch, (response) => readEncodedRange(response.copy()));
+    const queries = new ByteWriter();
+    // A kept revision lacks leased keys, and which ones depends on how far the replica has compacted.
+    if (revision !== null) writeUncompactedCheck(queries, revision);
+    writeRange(queries, { start, end: null, limit, keysOnly: false, revision });
+    const queryCount = revision === null ? 1 : 2;
+    const batch = {
+      kind: "read",
+      consistency: "stale",
+      count: queryCount,
+      body: queries.take(),
+      isLocal: true,
+    } as const;
+    const page = await submit(call, batch, (response) => {
+      if (revision !== null) readUncompactedCheck(response);
+      return readEncodedRange(response.copy());
+    });
     const hash = createHash("sha256");
     const head = new ByteWriter();
     let count = 0;

@@ -12,17 +12,20 @@
  * unnoticed if all nodes restart before the next write.
  */
 import { unreachable } from "../../lib/assert.ts";
+import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { durationText } from "../../lib/duration.ts";
 import { type Hint, ProaError } from "../../lib/errors.ts";
 import { instantOf, type Moment, timeText } from "../../lib/moment.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import {
   clockSkewSecondsMax,
+  type KeyRange,
   readRevisionAtResponse,
   readSettingsResponse,
   readTimesResponse,
   secondOf,
   timesPerQueryMax,
+  writeKeptRevisionAtQuery,
   writeRevisionAtQuery,
   writeSettingsQuery,
   writeTimesQuery,
@@ -32,21 +35,28 @@ import { leaderClockAheadMs } from "./leader_clock.ts";
 
 /**
  * The instant of `moment`, and the newest revision that was written in or before its second. A duration counts from the
- * arrival of the call. Rejects with TIME_UNKNOWN.
+ * arrival of the call. Before the history begins, it is the last change by then of a deployed prefix that contains `range`.
+ * Rejects with TIME_UNKNOWN.
  */
 export async function resolveMoment(
   call: Call,
   moment: Moment,
-  consistency: Consistency,
+  read: { readonly consistency: Consistency; readonly range: KeyRange },
 ): Promise<{ readonly revision: number; readonly timeMs: number }> {
   const { platform } = call.context;
   const arrivalMs = platform.wallTime();
-  const aheadMs = await leaderClockAheadMs(call, consistency);
+  const aheadMs = await leaderClockAheadMs(call, read.consistency);
   const timeMs = instantOf(moment, arrivalMs + aheadMs);
-  return { revision: await revisionAt(call, timeMs, consistency, () => platform.wallTime() + aheadMs), timeMs };
+  return { revision: await revisionAt(call, timeMs, read, () => platform.wallTime() + aheadMs), timeMs };
 }
 
-async function revisionAt(call: Call, timeMs: number, consistency: Consistency, now: () => number): Promise<number> {
+async function revisionAt(
+  call: Call,
+  timeMs: number,
+  read: { readonly consistency: Consistency; readonly range: KeyRange },
+  now: () => number,
+): Promise<number> {
+  const { consistency, range } = read;
   const nowMs = now();
   const second = secondOf(timeMs);
   const horizon = secondOf(nowMs) + clockSkewSecondsMax;
@@ -74,6 +84,9 @@ async function revisionAt(call: Call, timeMs: number, consistency: Consistency, 
     case "found":
       return revision;
     case "tooOld": {
+      const write = (writer: ByteWriter): void => writeKeptRevisionAtQuery(writer, { ...range, second, horizon });
+      const kept = await query(call, consistency, write, readRevisionAtResponse).catch(nullIfUnknownQuery);
+      if (kept?.outcome === "found") return kept.revision;
       const { history_age: age } = await query(call, consistency, writeSettingsQuery, readSettingsResponse);
       const start = recorded === null ? "the history has no times" : `the times in the history begin at ${recorded}`;
       const cause =
@@ -91,13 +104,19 @@ async function revisionAt(call: Call, timeMs: number, consistency: Consistency, 
     case "ahead":
       // The query may have waited, for example for an election, while newer revisions were written.
       if ((result.second ?? Infinity) <= secondOf(now()) + clockSkewSecondsMax)
-        return revisionAt(call, timeMs, consistency, now);
+        return revisionAt(call, timeMs, read, now);
       throw unreliable(
         `a revision after ${revision} was recorded at ${recorded}, but the node's clock shows ${timeText(nowMs)}`,
       );
     default:
       return unreachable(outcome);
   }
+}
+
+/** Compatibility (0.7.0): its nodes reject the query, and a cluster with such a node keeps no deployments. */
+function nullIfUnknownQuery(error: unknown): null {
+  if (error instanceof ProaError && error.code === "INVALID_REQUEST") return null;
+  throw error;
 }
 
 /** When each of `revisions` was written, in milliseconds since 1970; null if that is unknown. */

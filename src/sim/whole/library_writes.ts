@@ -75,7 +75,7 @@ export const libraryWrites = {
   "Admin.removeRole": [],
   "Admin.changeSettings": [],
   "Admin.compact": [],
-  "Admin.erase": [],
+  "Admin.erase": ["revision"],
   "Admin.scrub": [],
   "Admin.createJoinToken": [],
   "Admin.revokeJoinToken": [],

@@ -240,6 +240,10 @@ export class Node implements NodeService {
     return this.groupOf(group).machine.store.growthBy(commands);
   }
 
+  hasErasableRecords(group: GroupId): boolean {
+    return this.storeOf(group).hasErasableRecords;
+  }
+
   prefetch(group: GroupId, commands: Uint8Array): ValueLoad | null {
     return this.storeOf(group).prefetch(commands);
   }

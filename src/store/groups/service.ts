@@ -62,6 +62,8 @@ export interface NodeService {
   view(group: GroupId): GroupView;
   /** How many bytes valid `commands` would add to {@link GroupView.bytes}, as far as this node has applied the log. */
   growthBy(group: GroupId, commands: Uint8Array): Steps<number>;
+  /** Whether the command `erase` may find something to drop. */
+  hasErasableRecords(group: GroupId): boolean;
   /** How many keys the transactions in valid `commands` can visit, after other commands of `backlogBytes`. */
   scanCost(group: GroupId, commands: Uint8Array, backlogBytes: number): Steps<number>;
   /** The size of what valid `commands` will probably read. Accepts any group. */

@@ -19,6 +19,7 @@ import {
   imageHeader,
   imageHeaderBytes,
   isCheckpoint,
+  keptHeadBytes,
   layoutOf,
   newVersionMetadata,
   readChangeHead,
@@ -112,7 +113,7 @@ export function referencesIn(file: SnapshotReader): readonly ValueReference[] {
   return holesOf(writer);
 }
 
-/** Only the keys and the changes, which follow the settings, have values. Each step receives its `isFull`. */
+/** Only the keys, the changes and the kept versions, which follow the settings, have values. Each step receives its `isFull`. */
 function* expand(file: FileCursor, writer: ByteWriter): Generator<undefined, void, () => boolean> {
   let isFull = yield;
   const copySectionHead = (): number => {
@@ -130,9 +131,13 @@ function* expand(file: FileCursor, writer: ByteWriter): Generator<undefined, voi
     writer.bytes(head);
     return readChangeHead(new ByteReader(head), layout).authorLength;
   };
-  for (const hasHead of [false, true]) {
+  const copyKeptHead = (): number => {
+    writer.bytes(file.bytes(keptHeadBytes));
+    return 0;
+  };
+  for (const copyHead of [() => 0, copyChangeHead, ...(layout.hasKeptVersions ? [copyKeptHead] : [])]) {
     for (let left = copySectionHead(); left > 0; left--) {
-      const deleteAuthorBytes = hasHead ? copyChangeHead() : 0;
+      const deleteAuthorBytes = copyHead();
       const rest = readVersionMetadata(new ByteReader(file.bytes(layout.metadataBytes)), metadata, layout);
       writeVersionMetadata(writer, metadata, metadata.keyLength, metadata.valueLength);
       writeAuthorLength(writer, layout, metadata.authorLength);

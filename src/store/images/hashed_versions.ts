@@ -2,6 +2,7 @@
 import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { KeySpace } from "../key_space.ts";
+import type { KeptRecord } from "../past/mod.ts";
 import { recordHash } from "../state_hash.ts";
 import type { ReplacedVersion, VersionSink, RestoredChange } from "./restored_versions.ts";
 import { unattributed, type VersionMetadata } from "../memory/mod.ts";
@@ -34,6 +35,10 @@ export class HashedVersions implements VersionSink {
   }
 
   finish(): void {}
+
+  addKept(key: Uint8Array, record: KeptRecord): void {
+    this.keys.past.kept.restoreHash(crc32(key), record);
+  }
 
   private add(key: Uint8Array, { metadata, value }: ReplacedVersion): void {
     assert(value instanceof Uint8Array, "a checkpoint was received");

@@ -3,7 +3,8 @@ import type { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Index } from "../../raft/mod.ts";
 import { endSection, formatOf, type ImageHeader, imageHeader, imageTrailer } from "./image_codec.ts";
 import type { ImageEncoder } from "./image_stream.ts";
-import { type Referrer, sectionsOf, type SectionWriter } from "./sections.ts";
+import type { Referrer, SectionWriter } from "./section_items.ts";
+import { sectionsOf } from "./sections.ts";
 import type { StoreState } from "../store_state.ts";
 
 export class StoreImage implements ImageEncoder {

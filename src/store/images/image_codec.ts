@@ -10,6 +10,10 @@
  *     3 changes    since the compacted revision, from the newest to the oldest, each with the version that it replaced:
  *                  u8 flags (1: a delete, 2: it replaced nothing), u53 revision, [u16 authorLength of a delete],
  *                  stamp of the replaced version, author of a delete, author of the replaced version, key, its value
+ *       kept       only from format 22 on, where it has tag 4 and raises each later tag by one. The versions that outlast
+ *                  compaction, from the newest revision to the oldest: u8 place, u53 end (0: none), u32 ordinal + 1,
+ *                  u53 second, u32 checksum, stamp, author, key, value. Only place 0 has more than a key and a revision:
+ *                  with 1 the version is in section 2 or 3, and 2 stands for a value with a lease
  *     4 answers    to requests with an id, in the order in which they were saved:
  *                  u8 sessionLength, u32 responseLength, u53 born, u53 seq, u53 forgotten, session, answer
  *     5 leases     in grant order: u53 id, u53 ttlMs, u53 remainingMs, u53 renewal, u53 granted,
@@ -24,7 +28,9 @@
  *    13 author     of the next revision: u32 length, name. This section and the lengths in brackets exist only from
  *                  format 20 on. Older formats have no authors
  *    14 types      in key order: u32 length, u16 keyLength, key, and its versions from the newest to the oldest, each with
- *                  u53 revision and a type (configuration_codec.ts). Only from format 22 on
+ *                  u53 revision and a type (configuration_codec.ts). This and all later sections exist only from format 22 on
+ *    15 journals   of the deployed prefixes, in their order: u32 length, the encoding in past_sections.ts
+ *    16 skips      the revisions that the journals must not show: u53 before, u53 after
  *     author       in sections 2 and 3: the name in UTF-8; from format 21 on, optionally u8 255 and an annotation
  *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease,
  *                  [u16 authorLength]
@@ -85,6 +91,7 @@ export interface ChangeHead {
 /** What the encoding of versions and changes depends on. */
 export interface VersionLayout {
   readonly hasAuthors: boolean;
+  readonly hasKeptVersions: boolean;
   readonly isCheckpoint: boolean;
   readonly metadataBytes: number;
   readonly changeHeadBytes: number;
@@ -95,6 +102,7 @@ export const endSection = 255;
 export const imageHeaderBytes = 4 + 4 + 6 * 8;
 export const sectionHeadBytes = 1 + 8;
 export const settingBytes = 1 + 8;
+export const keptHeadBytes = 1 + 8 + 4 + 8 + 4;
 export const referenceBytes = 3 * 4;
 export const responseHeadBytes = 1 + 4 + 3 * 8;
 export const leaseBytes = 5 * 8 + 1;
@@ -138,6 +146,7 @@ export function layoutOf(header: Pick<ImageHeader, "format" | "isCheckpoint">): 
   const authorBytes = hasAuthors ? 2 : 0;
   return {
     hasAuthors,
+    hasKeptVersions: levelOfFormat(header.format) >= featureLevels.configurations,
     isCheckpoint: header.isCheckpoint,
     metadataBytes: 2 + 4 + 4 * 8 + authorBytes,
     changeHeadBytes: 1 + 8 + authorBytes,

@@ -17,7 +17,8 @@ import {
   sectionHeadBytes,
 } from "./image_codec.ts";
 import type { VersionSink } from "./restored_versions.ts";
-import { type ItemDecoder, sectionsOf } from "./sections.ts";
+import type { ItemDecoder } from "./section_items.ts";
+import { sectionsOf } from "./sections.ts";
 import type { StoreState } from "../store_state.ts";
 
 /**

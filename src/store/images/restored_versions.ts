@@ -9,6 +9,7 @@ import {
   type ValueReference,
   type VersionMetadata,
 } from "../memory/mod.ts";
+import type { KeptRecord } from "../past/mod.ts";
 import { referenceBytes } from "./image_codec.ts";
 
 /** The version that a change replaced; its value is copied. */
@@ -24,6 +25,8 @@ export interface VersionSink {
   /** Adds a change that is older than those added so far. */
   addOlder(key: Uint8Array, change: RestoredChange, replaced: ReplacedVersion | null): void;
   finish(compactedRevision: number): void;
+  /** Adds a kept version, after {@link finish}. It is older than the kept versions of its key that were added so far. */
+  addKept(key: Uint8Array, record: KeptRecord, row: ReplacedVersion | "shared" | "none"): void;
 }
 
 export interface RestoredChange {
@@ -92,6 +95,26 @@ export class RestoredVersions implements VersionSink {
     if (compactedRevision > this.keys.revision) throw new CorruptError("the snapshot is compacted beyond its revision");
     const { changes, tombstones } = this;
     this.keys.history.restore({ compactedRevision, changes: changes.reverse(), tombstones });
+  }
+
+  addKept(bytes: Uint8Array, record: KeptRecord, stored: ReplacedVersion | "shared" | "none"): void {
+    const { keys } = this;
+    const { table, versions, past } = keys;
+    const key = table.findOrAdd(bytes);
+    const newer = past.kept.of(key)[0];
+    if (record.end > (newer?.revision ?? Infinity))
+      throw new CorruptError("the kept versions of the snapshot are not in order");
+    let row = noRow;
+    if (stored === "shared") {
+      const isNewerShared = newer !== undefined && past.kept.isValue(newer);
+      row = versions.at(isNewerShared ? newer.row : table.newest(key), record.revision);
+    } else if (stored !== "none") {
+      this.count(stored.value);
+      row = versions.restored({ number: key, checksum: table.checksum(key) }, stored.metadata, stored.value);
+    }
+    if (past.kept.add({ ...record, key, row }).checksum !== record.checksum)
+      throw new CorruptError("a kept version in the snapshot does not match its checksum");
+    if (typeof stored !== "string") keys.discardRestored(row);
   }
 
   private count(value: ReplacedVersion["value"]): void {

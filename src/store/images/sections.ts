@@ -1,6 +1,6 @@
 /**
  * Defines each section of an image: how it is captured from a store, and how it is restored into one. A section's tag
- * is its position in {@link sections}, from 1. image_codec.ts describes the format.
+ * is its position among the {@link sections} of the format, from 1. image_codec.ts describes the format.
  */
 import { Rules } from "../../auth/rules.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
@@ -20,7 +20,7 @@ import {
   writeSettings,
 } from "../../wire/mod.ts";
 import { versionsOf } from "../key_types.ts";
-import { type Extent, noRow, type Row, unattributed, type ValueReference, type Versions } from "../memory/mod.ts";
+import { noRow, unattributed } from "../memory/mod.ts";
 import { Records } from "../records.ts";
 import { Spaces } from "../spaces.ts";
 import type { StoreState } from "../store_state.ts";
@@ -29,59 +29,43 @@ import {
   AttributionDecoder,
   type ChangeHead,
   formatOf,
-  type ImageHeader,
   layoutOf,
   leaseBytes,
   levelOfFormat,
   newVersionMetadata,
   readChangeHead,
   readLeaseState,
-  readReference,
   readResponseHead,
   readVersionMetadata,
   type ResponseHead,
   responseHeadBytes,
   settingBytes,
   storedAlias,
-  type VersionMetadata,
   writeChange,
   writeLeaseState,
   writeResponseHead,
   writeVersion,
-  type WrittenVersion,
 } from "./image_codec.ts";
-import type { VersionSink } from "./restored_versions.ts";
-
-/** A section that is being written. */
-export interface SectionWriter {
-  /** How many items it holds. */
-  readonly count: number;
-  /** Appends items until none is left or `isFull` returns true. Returns whether the section is complete. */
-  readonly write: (writer: ByteWriter, isFull: () => boolean) => boolean;
-  /** Releases the section's resources. Idempotent. */
-  readonly close?: () => void;
-}
-
-/** Decodes the items of a section. Each item has a fixed-length head and a variable-length rest. */
-export interface ItemDecoder {
-  readonly headBytes: number;
-  /** Returns the length of the rest. */
-  readonly decodeHead: (reader: ByteReader) => number;
-  readonly decodeBody: (reader: ByteReader) => void;
-  /** Called after the last item. */
-  readonly end?: (() => void) | undefined;
-}
-
-/** Where a section of `count` items is restored to. */
-interface Destination {
-  readonly state: StoreState;
-  readonly versions: VersionSink;
-  readonly header: ImageHeader;
-  readonly count: number;
-}
-
-/** Returns what a checkpoint stores instead of a large value. */
-export type Referrer = (extent: Extent) => ValueReference;
+import {
+  captureJournals,
+  captureKeptVersions,
+  captureSkips,
+  restoreJournals,
+  restoreKeptVersions,
+  restoreSkips,
+} from "./past_sections.ts";
+import {
+  type Destination,
+  fixedItems,
+  type ItemDecoder,
+  listOf,
+  readValue,
+  type Referrer,
+  type SectionWriter,
+  sizedItems,
+  writeSized,
+  writtenVersion,
+} from "./section_items.ts";
 
 export interface Section {
   /** The feature level from which images have the section. That level must have a format in image_codec.ts. */
@@ -96,6 +80,8 @@ const sections: readonly Section[] = [
   { level: 0, capture: captureSettings, restore: restoreSettings },
   { level: 0, capture: captureKeys, restore: restoreKeys },
   { level: 0, capture: captureChanges, restore: restoreChanges },
+  // All sections with values come first, so that the expansion of a checkpoint can copy the rest.
+  { level: featureLevels.configurations, capture: captureKeptVersions, restore: restoreKeptVersions },
   { level: 0, capture: captureResponses, restore: restoreResponses },
   { level: 0, capture: ({ keys }) => listOf(keys.leases.items(), writeLeaseState), restore: restoreLeases },
   { level: featureLevels.users, capture: ({ level }) => listOf([level], u53.write), restore: restoreLevel },
@@ -132,6 +118,8 @@ const sections: readonly Section[] = [
     restore: ({ state }) => sizedItems((name) => state.keys.versions.setAuthor(new TextDecoder().decode(name))),
   },
   { level: featureLevels.configurations, capture: captureTypes, restore: restoreTypes },
+  { level: featureLevels.configurations, capture: captureJournals, restore: restoreJournals },
+  { level: featureLevels.configurations, capture: captureSkips, restore: restoreSkips },
 ];
 
 /** The sections of an image in this format, in encoding order. */
@@ -168,19 +156,6 @@ function captureKeys({ keys, level }: StoreState, referrer: Referrer | null): Se
       return !isFull();
     });
   return { count: view.keyCount, write, close: () => view.close() };
-}
-
-function writtenVersion(versions: Versions, row: Row, referrer: Referrer | null): WrittenVersion {
-  const extent = versions.rows.extent(row);
-  return {
-    state: versions.show(row, "copy"),
-    author: versions.attributionOf(row).bytes,
-    reference: referrer === null || extent === 0 ? null : referrer(extent),
-  };
-}
-
-function readValue(reader: ByteReader, { isReference, valueLength }: VersionMetadata): Uint8Array | ValueReference {
-  return isReference ? readReference(reader, valueLength) : reader.bytes(valueLength);
 }
 
 function restoreKeys({ state: { keys }, versions, header }: Destination): ItemDecoder {
@@ -357,37 +332,4 @@ function restoreTypes({ state: { keys } }: Destination): ItemDecoder {
     if ((versions[0]?.revision ?? 0) > keys.revision || !keys.types.restore(keyText(key), versions))
       throw new CorruptError("the types in the snapshot are out of order");
   });
-}
-
-/** A section of immutable items. */
-function listOf<Item>(items: ArrayLike<Item>, writeItem: (writer: ByteWriter, item: Item) => void): SectionWriter {
-  let next = 0;
-  const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
-    for (let item = items[next]; item !== undefined && !isFull(); item = items[next]) {
-      writeItem(writer, item);
-      next++;
-    }
-    return next === items.length;
-  };
-  return { count: items.length, write };
-}
-
-/** Items that all have the size `bytes`. */
-function fixedItems(bytes: number, decodeBody: (reader: ByteReader) => void, end?: () => void): ItemDecoder {
-  return { headBytes: 0, decodeHead: () => bytes, decodeBody, end };
-}
-
-function writeSized(writer: ByteWriter, bytes: Uint8Array): void {
-  writer.u32(bytes.length);
-  writer.bytes(bytes);
-}
-
-/** Items that {@link writeSized} wrote. `decode` gets a view. */
-function sizedItems(decodeItem: (bytes: Uint8Array) => void): ItemDecoder {
-  let length = 0;
-  return {
-    headBytes: 4,
-    decodeHead: (reader) => (length = reader.u32()),
-    decodeBody: (reader) => decodeItem(reader.bytes(length)),
-  };
 }

@@ -3,6 +3,7 @@
  * freed as soon as they have visited it, because a large view stays open for seconds, during which most keys may be
  * overwritten.
  */
+import { assert } from "../../lib/assert.ts";
 import { HistoryView } from "./history_view.ts";
 import { type KeyNumber, type KeyTable, noRow, type OrderedKeys, type Row, type Versions } from "../memory/mod.ts";
 import { KeyView } from "./key_view.ts";
@@ -18,6 +19,12 @@ const keyBytes = 100;
 
 export class Views {
   readonly retained: RetainedChanges;
+  /** The size of the versions that only a {@link hold} keeps, and the part of it that is in large values. */
+  readonly outlasting = { bytes: 0, largeBytes: 0 };
+  /** How often each version and each key is held. */
+  private readonly heldRows = new Map<Row, number>();
+  private readonly heldKeys = new Map<KeyNumber, number>();
+  private readonly outlastingRows = new Set<Row>();
   private keyViews: readonly KeyView[] = [];
   private historyViews: readonly HistoryView[] = [];
   private pins: readonly PinnedRows[] = [];
@@ -83,6 +90,26 @@ export class Views {
     return pin;
   }
 
+  /** Keeps a key, and a version of it unless that is `noRow`, until {@link release}, even if they are discarded. */
+  hold(key: KeyNumber, row: Row): void {
+    this.heldKeys.set(key, (this.heldKeys.get(key) ?? 0) + 1);
+    if (row !== noRow) this.heldRows.set(row, (this.heldRows.get(row) ?? 0) + 1);
+  }
+
+  release(key: KeyNumber, row: Row): void {
+    if (row !== noRow && countDown(this.heldRows, row) === 0 && this.outlastingRows.delete(row)) {
+      this.countOutlasting(row, -1);
+      this.versions.drop(row);
+    }
+    if (countDown(this.heldKeys, key) === 0 && this.table.newest(key) === noRow) this.discardKey(key);
+  }
+
+  private countOutlasting(row: Row, sign: 1 | -1): void {
+    const { versions, outlasting } = this;
+    outlasting.bytes += sign * (versions.bytes(row) + this.table.length(versions.rows.key(row)));
+    outlasting.largeBytes += sign * versions.largeBytes(row);
+  }
+
   /** To be called before the newest version of a key is replaced or removed. */
   keep(row: Row): void {
     for (const view of this.keyViews) view.keep(row);
@@ -116,12 +143,15 @@ export class Views {
   private drop(row: Row): void {
     for (const pin of this.pins)
       if (pin.find(this.versions.rows.key(row)) === row) return void pin.deferredRows.push(row);
-    this.versions.drop(row);
+    if (this.heldRows.size === 0 || !this.heldRows.has(row)) return this.versions.drop(row);
+    this.outlastingRows.add(row);
+    this.countOutlasting(row, 1);
   }
 
   /** While its deletion was deferred, a key may have been written again, and even deleted again. */
   private deleteKey(key: KeyNumber): void {
     if (!this.table.has(key) || this.table.newest(key) !== noRow || this.retained.holdsKey(key)) return;
+    if (this.heldKeys.has(key)) return;
     for (const pin of this.pins) if (pin.find(key) !== noRow) return void pin.deferredKeys.push(key);
     this.table.delete(key);
   }
@@ -152,4 +182,13 @@ export class Views {
       this.deleteKey(key);
     }
   }
+}
+
+/** Returns the new count. */
+function countDown(counts: Map<number, number>, item: number): number {
+  const count = (counts.get(item) ?? 0) - 1;
+  assert(count >= 0, "a hold was released twice");
+  if (count === 0) counts.delete(item);
+  else counts.set(item, count);
+  return count;
 }

@@ -3,19 +3,21 @@ import { invalidRequest } from "../../../lib/errors.ts";
 import { type Moment, momentForms, parseMoment } from "../../../lib/moment.ts";
 import { utcZone } from "../../../lib/time_zone.ts";
 import { resolveMoment } from "../../../service/keys/times.ts";
+import type { KeyRange } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
 import type { Query } from "../../../api/types.ts";
 import { quotedValue } from "../../../lib/secrets.ts";
 
-/** The revision and the instant for a query that has `at`. `replaces` names the parameter that must then be absent. */
+/** The revision and the instant for a read of `range` that has `at`. `replaces` names the parameter that must then be absent. */
 export async function resolveAt(
   exchange: Exchange,
   query: Pick<Query<"GET /v1/kv">, "at" | "consistency">,
   replaces: "revision" | "below",
+  range: KeyRange,
 ): Promise<{ readonly revision: number; readonly timeMs: number }> {
   if (replaces in query) throw invalidRequest("read the request", `at and ${replaces} are mutually exclusive`);
   const { at = "", consistency = "linearizable" } = query;
-  return await resolveMoment(exchange, momentOfParameter(exchange, "at", at), consistency);
+  return await resolveMoment(exchange, momentOfParameter(exchange, "at", at), { consistency, range });
 }
 
 /** Parses the parameter `name`. Throws INVALID_REQUEST. */

@@ -2,6 +2,7 @@
 import type { Json, Query } from "../../../api/types.ts";
 import { annotationJson, eventJson } from "../../../client/watch/event_json.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
+import { rangeOfKey } from "../../../lib/key_order.ts";
 import { jsonBytes } from "../../../lib/key_text.ts";
 import { timeText } from "../../../lib/moment.ts";
 import { listRevisions, listVersions, secondBefore } from "../../../service/keys/history.ts";
@@ -39,7 +40,7 @@ async function keyPage(
 ): Promise<Lazy<Json<"history">, "versions">> {
   const other = ["prefix", "start", "end", "skip", "values"].find((name) => name in query);
   if (other !== undefined) throw invalidRequest(action, `key and ${other} are mutually exclusive`);
-  const listing = await listingOf(exchange, query);
+  const listing = await listingOf(exchange, query, rangeOfKey(key));
   const { revision, compactedRevision, applied, more, versions, authors, annotations } = await listVersions(exchange, {
     ...listing,
     key,
@@ -73,7 +74,7 @@ async function rangePage(
   const { skip = 0, values = false } = query;
   if (skip > 0 && query.below === undefined)
     throw invalidRequest(action, "skip needs below", "pass both fields of the previous page");
-  const { below, ...listing } = await listingOf(exchange, query);
+  const { below, ...listing } = await listingOf(exchange, query, range);
   const from = { revision: below === null ? Number.MAX_SAFE_INTEGER : below - 1, skip };
   const page = await listRevisions(exchange, { ...listing, ...range, from, values });
   const { revisions, next } = page;
@@ -106,13 +107,13 @@ async function rangePage(
 }
 
 /** The parameters that a key and a range have in common. */
-async function listingOf(exchange: Exchange, query: HistoryQuery) {
+async function listingOf(exchange: Exchange, query: HistoryQuery, range: KeyRange) {
   const { limit = null, consistency = "linearizable", after = 0, author = noAuthor, since } = query;
   if (query.author === "") throw invalidRequest(action, "the author is empty", "omit it to list all authors");
   const afterSecond =
     since === undefined ? 0 : await secondBefore(exchange, momentOfParameter(exchange, "since", since), consistency);
   const below =
-    query.at === undefined ? (query.below ?? null) : (await resolveAt(exchange, query, "below")).revision + 1;
+    query.at === undefined ? (query.below ?? null) : (await resolveAt(exchange, query, "below", range)).revision + 1;
   const filter: HistoryFilter = { after, afterSecond, author };
   return { limit, consistency, below, filter };
 }

@@ -1,5 +1,6 @@
 /** The routes under /v1/kv, for one key or a range of keys (docs/reference/http.md). */
 import { invalidRequest, proa, ProaError } from "../../../lib/errors.ts";
+import { rangeOfKey } from "../../../lib/key_order.ts";
 import { timeText } from "../../../lib/moment.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
@@ -45,7 +46,9 @@ async function getKey(exchange: Exchange, key: Uint8Array, query: Query<"GET /v1
   const conditions = readConditions(exchange.request.headers, "get");
   const { consistency = "linearizable" } = query;
   const revision =
-    query.at === undefined ? (query.revision ?? null) : (await resolveAt(exchange, query, "revision")).revision;
+    query.at === undefined
+      ? (query.revision ?? null)
+      : (await resolveAt(exchange, query, "revision", rangeOfKey(key))).revision;
   const state = await readKey(exchange, { key, revision, consistency });
   if (state === null) {
     const atRevision = revision === null ? "" : ` at revision ${revision}`;
@@ -126,7 +129,7 @@ async function listRange(exchange: Exchange, query: Query<"GET /v1/kv">): Promis
     throw invalidRequest("list", "a range has no revision to match", "omit If-Match");
   if (query.search !== undefined && query.count === true)
     throw invalidRequest("list", "search and count are mutually exclusive", "count the keys of the pages");
-  const at = query.at === undefined ? null : await resolveAt(exchange, query, "revision");
+  const at = query.at === undefined ? null : await resolveAt(exchange, query, "revision", range);
   const revision = at?.revision ?? query.revision ?? null;
   const listing = { ...range, limit, keysOnly, revision, consistency };
   const json =
