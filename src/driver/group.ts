@@ -140,6 +140,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
       format: machine.format,
       random,
       beforeWrite: (request) => machine.beforeWrite?.(request),
+      hasAppliedEarlierTerms: () => this.hasAppliedEarlierTerms,
     });
     this.reads = new Reads(options.limits, {
       raft: this.raft,
@@ -309,6 +310,12 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
   /** Whether {@link resumeApply} can make progress in the next loop iteration. */
   get canApply(): boolean {
     return this.isApplying && this.machine.isWaiting !== true;
+  }
+
+  /** False on a new leader until it has applied the entries that precede its term. */
+  get hasAppliedEarlierTerms(): boolean {
+    const { role } = this.raft.view;
+    return role.kind !== "leader" || this.machine.appliedIndex >= role.firstIndex - 1;
   }
 
   /** Whether writes wait for their check, which continues in the next loop iteration. */

@@ -35,7 +35,7 @@ export interface Forwarder {
 /**
  * Runs on the leader before commands are proposed, if necessary over several turns. An error rejects the request.
  * `backlogBytes` is the size of the earlier writes that are not applied yet. If the verdict depends on them, `later`
- * repeats the check without a backlog. Later writes wait meanwhile.
+ * repeats the check without a backlog, once the entries of earlier terms are applied too. Later writes wait meanwhile.
  */
 export type WriteCheck = (commands: Uint8Array, backlogBytes: number) => Steps<ProaError | "later" | null>;
 

@@ -25,6 +25,7 @@ export class Writes {
   private readonly admission: WriteAdmission;
   private readonly checks = new WriteChecks(
     () => this.admission.waitingBytes,
+    () => this.ports.hasAppliedEarlierTerms(),
     (request, part, error) => {
       if (error === null) this.enqueue(request, part);
       else part.done(this.rejection(error));
@@ -44,6 +45,7 @@ export class Writes {
       readonly format: PayloadFormat;
       readonly random: Random;
       readonly beforeWrite: (request: WriteRequest) => void;
+      readonly hasAppliedEarlierTerms: () => boolean;
     },
   ) {
     this.admission = new WriteAdmission(limits);
@@ -209,6 +211,7 @@ class WriteChecks {
   /** `admittedBytes` returns the size of all unfinished writes, including those in this queue. */
   constructor(
     private readonly admittedBytes: () => number,
+    private readonly hasAppliedEarlierTerms: () => boolean,
     private readonly onChecked: (request: WriteRequest, part: BatchPart, error: ProaError | null) => void,
   ) {}
 
@@ -218,7 +221,9 @@ class WriteChecks {
 
   get canRun(): boolean {
     const first = this.queue.peek();
-    return first !== undefined && (!first.waitsForBacklog || this.backlogBytes === 0);
+    return (
+      first !== undefined && (!first.waitsForBacklog || (this.backlogBytes === 0 && this.hasAppliedEarlierTerms()))
+    );
   }
 
   private get backlogBytes(): number {

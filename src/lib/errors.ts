@@ -146,6 +146,7 @@ export const errorReasons = [
   "other_cluster",
   "other_history",
   "unreliable_time",
+  "wrong_type",
   ...alarmCauses,
   ...targetCauses,
 ] as const;

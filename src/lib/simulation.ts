@@ -110,6 +110,7 @@ export const markNames = [
   "store: queue updated from the history",
   "store: segment reclaimed",
   "store: value dropped while it is copied",
+  "types: put waits for earlier writes",
   "watch: changes delivered before a compaction",
   "watch: changes found by key",
   "watch: large revision retained",

@@ -28,6 +28,7 @@ import { type GuardedWrite, LeaseGuard } from "./access/lease_guard.ts";
 import { capacityError } from "./alarms.ts";
 import { groupZero, type ServedGroup } from "./group.ts";
 import type { ServiceRequest } from "./request.ts";
+import { TypeGuard } from "./type_guard.ts";
 import { ValueWaits } from "./value_waits.ts";
 import type { Steps } from "../lib/steps.ts";
 
@@ -42,6 +43,7 @@ const revocationDelayMs = 1.1 * policyLeaseMs;
 
 export class Proposer {
   private readonly leases: LeaseGuard;
+  private readonly types: TypeGuard;
   readonly valueWaits: ValueWaits;
 
   /** `retry` attempts the requests again that were told to wait. */
@@ -51,6 +53,7 @@ export class Proposer {
   ) {
     this.valueWaits = new ValueWaits(options, retry);
     this.leases = new LeaseGuard(options.node, options.access);
+    this.types = new TypeGuard(options.node, options.access);
   }
 
   /**
@@ -64,7 +67,6 @@ export class Proposer {
     if (alarm !== null) return capacityError(alarm);
     const wait = this.valueWaits.check(request);
     if (wait !== null) return wait;
-    const check = writeCheck({ node, group }, request);
     const { rules } = access;
     let guarded: GuardedWrite | "later" | null = null;
     try {
@@ -94,14 +96,17 @@ export class Proposer {
       isAdministrative || commands !== body || (rules.enabled && request.caller?.isForwarded !== true);
     const forwarder = needsLeader ? undefined : request.forwarder;
     const end = guarded?.begin();
+    const typed = this.types.begin(request);
+    const check = bothChecks(typed?.check ?? null, writeCheck({ node, group }, request));
+    const onOutcome = (outcome: WriteOutcome): void => {
+      end?.();
+      if (revokesCertificate || (revokes && access.rules.enabled)) this.acknowledgeRevocation(outcome, done);
+      else done(outcome);
+    };
     node.write(
       group,
       { commands, count, owned: inFrame === true && commands === body, stamp: rules.stamp, check, author, forwarder },
-      (outcome) => {
-        end?.();
-        if (revokesCertificate || (revokes && access.rules.enabled)) this.acknowledgeRevocation(outcome, done);
-        else done(outcome);
-      },
+      typed === null ? onOutcome : (outcome) => typed.end(outcome, onOutcome),
     );
     return null;
   }
@@ -168,6 +173,13 @@ function checkAsFollower(commands: Uint8Array): void {
   payload.bytes(commands);
   const payloadError = unsupportedPayloadReason(payload.peek());
   if (payloadError !== null) throw invalidRequest("write", `a replica could not apply the request: ${payloadError}`);
+}
+
+function bothChecks(first: WriteCheck | null, second: WriteCheck | null): WriteCheck | null {
+  if (first === null || second === null) return first ?? second;
+  return function* (commands, backlogBytes) {
+    return (yield* first(commands, backlogBytes)) ?? (yield* second(commands, backlogBytes));
+  };
 }
 
 /**

@@ -39,8 +39,6 @@ export interface ServiceRequest extends Omit<RpcRequest, "requestId" | "kind" | 
   readonly isLocal?: boolean;
   /** Whether to wait until the deadline while the leader is overloaded. The default is to fail at once. */
   readonly waitsIfOverloaded?: boolean;
-  /** Set by the etcd API, which has its own limits on the size of values and transactions. */
-  readonly hasOwnLimits?: boolean;
 }
 
 /** The end of a request, whether it ran on this node or was forwarded. */

@@ -33,13 +33,13 @@ export class Validator {
 
   /** Why `request` is invalid; null if it is valid. The floor level counts as agreed, because writes wait for it. */
   check(request: ServiceRequest): ValidationFailure | null {
-    const { kind, body, count, group, isFromLeader, hops, hasOwnLimits, caller = anonymousCaller } = request;
+    const { kind, body, count, group, isFromLeader, hops, isFromEtcd, caller = anonymousCaller } = request;
     if (isFromLeader === true) return null; // checked when it is proposed
     // The first node has checked a forwarded request against the limits of its protocol, and against the cluster's level.
     // This node may not have applied that level yet.
     const isForwarded = hops > 0 && (caller.user === null || caller.isForwarded);
     const level = isForwarded ? supportedLevel : Math.max(floorLevel, this.node.view(groupZero).level);
-    const sizes = hasOwnLimits === true || isForwarded || request.hasLargeValue === true ? "ceilings" : "native";
+    const sizes = isFromEtcd === true || isForwarded || request.hasLargeValue === true ? "ceilings" : "native";
     const check =
       kind === "write" ? validateCommands(body, this.commandLimits(group, sizes, level)) : validateQueries(body, level);
     if (!check.ok) return check;

@@ -6,6 +6,7 @@ import type { CorruptError } from "../lib/errors.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import type { ImageSink, ImageSource, PendingQuery } from "../driver/mod.ts";
+import type { ValueType } from "../lib/value_types.ts";
 import type { Waiting } from "../lib/waiting.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
@@ -14,7 +15,7 @@ import type { ReadStatus, ReadOptions } from "./query_executor.ts";
 import type { Records } from "./records.ts";
 import type { ValueLoad } from "./memory/mod.ts";
 import type { RevisionTimes } from "./revision_times.ts";
-import type { Settings } from "../wire/mod.ts";
+import type { OnceRequest, Settings } from "../wire/mod.ts";
 import type { StoreFiles } from "./store_files.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Spaces } from "./spaces.ts";
@@ -149,6 +150,8 @@ export interface KeyValueStore {
   leases(): Iterable<LeaseTime>;
   /** The keys of the leases. Includes the effects of an entry that is partly applied. */
   readonly leaseIndex: LeaseIndex;
+  /** Includes the effects of an entry that is partly applied. */
+  readonly typeIndex: TypeIndex;
   /** Sets the listener for lease events, replacing the previous one. */
   listenToLeases(listener: LeaseListener): void;
   /** Equal on all nodes that have applied the same index: 16 hexadecimal digits. */
@@ -178,4 +181,13 @@ export interface KeyValueStore {
   release(): void;
   /** Returns the store's share of the cache. Only open images and cursors may be used afterwards. */
   close(): void;
+}
+
+/** What a leader needs to check a put against the recorded types. */
+export interface TypeIndex {
+  readonly isEmpty: boolean;
+  /** The current type of a key, which is given as `keyText`; null if the key has no record. */
+  typeOf(key: string): ValueType | null;
+  /** False for a retry, which changes nothing. */
+  isNewRequest(request: OnceRequest): boolean;
 }

@@ -31,7 +31,15 @@ import type { LargeValues, ValueLoad, ValueStorage } from "./memory/mod.ts";
 import { StoreFiles } from "./store_files.ts";
 import { bytesReadBy, prefetchValues } from "./value_prefetch.ts";
 import { LongRead } from "./long_read.ts";
-import type { ImageSink, ImageSource, ReadStatus, ReadOptions, KeyValueStore, StoreMemory } from "./state_machine.ts";
+import type {
+  ImageSink,
+  ImageSource,
+  ReadStatus,
+  ReadOptions,
+  KeyValueStore,
+  StoreMemory,
+  TypeIndex,
+} from "./state_machine.ts";
 import { PriorStore, summarizeStore, type StoreSummary } from "./prior_store.ts";
 import { type CursorRange, RangeCursor } from "./range_cursor.ts";
 import { QueryExecutor, type ReadSource } from "./query_executor.ts";
@@ -351,6 +359,15 @@ export class Store implements KeyValueStore {
 
   revisionBefore(revision: number, count: number): number {
     return revisionBefore(this.state.keys, count, revision);
+  }
+
+  get typeIndex(): TypeIndex {
+    const { keys, sessions } = this.state;
+    return {
+      isEmpty: keys.types.size === 0,
+      typeOf: (key) => keys.types.at(key)?.type ?? null,
+      isNewRequest: (request) => sessions.find(sessions.idOf(request)).kind === "new",
+    };
   }
 
   get leaseIndex(): LeaseIndex {

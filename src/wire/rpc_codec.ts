@@ -44,6 +44,11 @@ export interface RpcRequestHeader {
   readonly proof?: string;
   /** Allows values and transactions as large as the etcd API can store. */
   readonly hasLargeValue?: boolean | undefined;
+  /**
+   * Set by the etcd API, which has its own limits on the size of values and transactions, and checks no types. Only a forwarded
+   * frame carries it, as the flag `large`, which such a frame needs for nothing else.
+   */
+  readonly isFromEtcd?: boolean;
   /** Set by a follower that can take the results of a write from its own replica. Only at feature level 10 and above. */
   readonly forwarder?: { readonly node: number; readonly ticket: number } | undefined;
 }
@@ -105,7 +110,7 @@ export function writeRequestHeader(
   writer.u8(rpcVersion);
   const { proof, forwarder } = header;
   // A forwarded request has the higher limit without the flag.
-  const large = header.hasLargeValue === true && header.hops === 0 ? flagLargeValue : 0;
+  const large = (header.hops === 0 ? header.hasLargeValue : header.isFromEtcd) === true ? flagLargeValue : 0;
   const follows = (forwarder === undefined ? 0 : flagForwarder) | (proof === undefined ? 0 : flagDelegationToken);
   writer.u8(requestKinds.indexOf(header.kind) | large | follows);
   writer.u8(consistencies.indexOf(header.consistency));
@@ -143,7 +148,8 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const proof = (first & flagDelegationToken) === 0 ? null : utf8Decoder.decode(reader.bytes(reader.u16()));
   const body = reader.bytes(reader.remaining);
   const plain = { kind, consistency, hops, requestId, group, timeoutMs, count, forwarder, body, inFrame: true };
-  const request = (first & flagLargeValue) === 0 ? plain : { ...plain, hasLargeValue: true };
+  const request =
+    (first & flagLargeValue) === 0 ? plain : { ...plain, [hops === 0 ? "hasLargeValue" : "isFromEtcd"]: true };
   return proof === null ? request : { ...request, proof };
 }
 

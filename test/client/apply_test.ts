@@ -69,9 +69,9 @@ test("an apply stores an object as YAML would be stored, in one revision, and a 
       ...{ list: '["a",1]', none: "{}", on: "true" },
     });
     expect(await client.apply("app/", values)).toMatchObject({ revision: 6, added: [], changed: [], deleted: [] });
-    await client.put("app/on", "hotfix");
+    await client.put("app/on", "false");
     expect(await applied.undo({ atomic: false })).toEqual({ skipped: ["on"] });
-    expect(await stored(client)).toEqual({ "db/host": "5432", "db/port": "5432", old: "5432", on: "hotfix" });
+    expect(await stored(client)).toEqual({ "db/host": "5432", "db/port": "5432", old: "5432", on: "false" });
     expect([await client.revision(), (await client.get("app0"))?.modRevision]).toEqual([8, 5]);
   }));
 

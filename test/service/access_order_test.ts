@@ -54,7 +54,7 @@ const flushes = 99;
 /** Returns a function that puts a key through one coalescer of node 1. */
 function mergedPuts(cluster: PolicyCluster) {
   const context = { ...pipelineOf(cluster, 1), node: cluster.node(1), group: 0, limits: defaultServiceLimits };
-  const template = { kind: "write", consistency: "linearizable", label: "put", timeoutMs: 5000, hasOwnLimits: false };
+  const template = { kind: "write", consistency: "linearizable", label: "put", timeoutMs: 5000, isFromEtcd: false };
   const coalescer = new Coalescer({ ...context, clock: cluster.clockOf(flushes) }, template);
   return (caller: Caller, key: string) => {
     const call = { end: null };

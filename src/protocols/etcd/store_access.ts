@@ -266,5 +266,5 @@ export class StoreAccess {
 }
 
 function templateOf(kind: CallTemplate["kind"], consistency: Consistency): CallTemplate {
-  return { kind, consistency, label: `etcd ${kind}`, timeoutMs: requestTimeoutMs, hasOwnLimits: true };
+  return { kind, consistency, label: `etcd ${kind}`, timeoutMs: requestTimeoutMs, isFromEtcd: true };
 }

@@ -9,7 +9,7 @@
  * | compaction, eviction and lease expiry | `compactor.ts`, `response_evictor.ts`, `lease_expiry.ts` |
  * | one group per space | `hosted_groups.ts`, `leader_balancer.ts`, `space_reconciler.ts`, `node_heartbeats.ts` |
  */
-export type { LeaseIndex, RangeCursor } from "../mod.ts";
+export type { LeaseIndex, RangeCursor, TypeIndex } from "../mod.ts";
 export type {
   Clock,
   Consistency,

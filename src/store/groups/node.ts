@@ -4,7 +4,16 @@
  */
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog, EventData } from "../../events/mod.ts";
-import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, KeyValueStore, ValueLoad } from "../mod.ts";
+import type {
+  CursorRange,
+  LeaseIndex,
+  TypeIndex,
+  RangeCursor,
+  Records,
+  Spaces,
+  KeyValueStore,
+  ValueLoad,
+} from "../mod.ts";
 import { bytesReadBy, OrderCache, responseBytesOf, sealIn } from "../mod.ts";
 import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
@@ -391,6 +400,15 @@ export class Node implements NodeService {
 
   leasesOf(group: GroupId): LeaseIndex {
     return this.groupOf(group).machine.store.leaseIndex;
+  }
+
+  typesOf(group: GroupId): TypeIndex | null {
+    const { raft, machine } = this.groupOf(group);
+    return raft.view.role.kind === "leader" ? machine.store.typeIndex : null;
+  }
+
+  hasAppliedEarlierTerms(group: GroupId): boolean {
+    return this.groupOf(group).hasAppliedEarlierTerms;
   }
 
   isEstablishedLeader(group: GroupId): boolean {

@@ -10,6 +10,7 @@ import type {
   Records,
   Spaces,
   StoreMemory,
+  TypeIndex,
   ValueLoad,
 } from "../mod.ts";
 import type { DurationHistogram } from "../../lib/duration_histogram.ts";
@@ -96,6 +97,10 @@ export interface NodeService {
   isReadingDisk(group: GroupId): boolean;
   policyFloorOf(group: GroupId): PolicyFloor;
   leasesOf(group: GroupId): LeaseIndex;
+  /** Null unless this node leads the group. */
+  typesOf(group: GroupId): TypeIndex | null;
+  /** False on a new leader until it has applied the entries that precede its term. A write's check can wait for that. */
+  hasAppliedEarlierTerms(group: GroupId): boolean;
   /** Whether this node leads the group and has applied the entries of all earlier leaders. */
   isEstablishedLeader(group: GroupId): boolean;
   /** Whether this node leads a space that `default` has yet to record as founded. Its writes must wait (rule G7). */

@@ -85,6 +85,7 @@ export class BatchResults {
       }
     } catch (cause) {
       if (!(cause instanceof ProaError)) throw cause;
+      if (cause.reason === "wrong_type" && undeniedItems(run).length > 1) return this.split(run);
       const error = isLate && timeoutCodes.has(cause.code) ? lateError(run) : cause;
       for (const item of [...run.items])
         add(JSON.stringify(resultJson({ ok: false, error: run.denials.get(item) ?? error })));
@@ -92,6 +93,11 @@ export class BatchResults {
     call.memory?.resize(heldBytes);
     if (run.items.length === 0) this.runs.shift();
     if (this.isComplete) parts.push(Buffer.from("]}\n"));
+  }
+
+  /** A refused run has had no effect. Its halves run one after the other, so only the puts of a wrong type fail. */
+  private split({ kind, items, denials }: Run): void {
+    this.runs.splice(1, 0, { kind, items: items.splice(items.length >> 1), denials });
   }
 
   private count({ kind }: Run, result: string): void {

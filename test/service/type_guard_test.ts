@@ -1,0 +1,157 @@
+/** A put by hand must have the type that an apply has recorded, over every protocol except etcd's. */
+import { expect, test } from "bun:test";
+import { type Client, connect } from "../../src/connect.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
+import { basic, enableUsers, passwords, send } from "./users.ts";
+
+const values = { workers: 4, tls: true, hosts: ["a"], extra: {}, id: 1n, name: "x", raw: Uint8Array.of(1), no: null };
+const refusal = { code: "INVALID_REQUEST", reason: "wrong_type", applied: "no" };
+
+function outcomeOf(call: Promise<unknown>): Promise<string> {
+  return call.then(
+    () => "ok",
+    (error) => error.reason ?? error.code,
+  );
+}
+
+async function textOf(client: Client, key: string): Promise<string | undefined> {
+  return (await client.get(key))?.text;
+}
+
+test("a put is refused unless its value has the recorded type, and the error does not quote the value", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.apply("app/", values);
+    for (const [name, type, good, bad] of [
+      ["workers", "number", "16\n", "s3cret"],
+      ["tls", "boolean", "false", "1"],
+      ["hosts", "list", "[]", "{}"],
+      ["extra", "mapping", '{"a":1}', "[]"],
+      ["id", "bigint", "12345678901234567890", "1.5"],
+    ]) {
+      const error = await rejection(client.put(`app/${name}`, bad));
+      expect(error).toMatchObject({ ...refusal, hint: expect.stringContaining("proa kv apply") });
+      expect(error.message).toStartWith(`Cannot put app/${name}: an apply has recorded the type ${type},`);
+      expect(JSON.stringify(error)).not.toContain("s3cret");
+      await client.put(`app/${name}`, good);
+    }
+    for (const key of ["app/name", "app/raw", "app/no", "app/other", "app/workers/"]) await client.put(key, "many");
+  }));
+
+test("a type outlasts the delete of its key, but neither the delete of the prefix nor an apply of another type", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.apply("app/", { a: 1, b: 1 });
+    await client.delete("app/a");
+    expect(await outcomeOf(client.put("app/a", "many"))).toBe("wrong_type");
+    await client.apply("app/", { a: "auto", b: 1 }, { failOnHotfix: false });
+    await client.put("app/a", "many");
+    const calls = [client.deleteRange({ prefix: "app/" }), client.put("app/b", "many")];
+    expect(await Promise.all(calls.map(outcomeOf))).toEqual(["ok", "ok"]);
+  }));
+
+test("only the put of a wrong type fails among the writes of a frame or a batch, and a transaction fails as a whole", () =>
+  inVirtualTime(async ({ client, follower }) => {
+    await client.apply("app/", values);
+    const texts = ["1", "many", "2", "3", "few", "4"];
+    const expected = texts.map((text) => (text.length > 1 ? "wrong_type" : "ok"));
+    expect(await Promise.all(texts.map((text) => outcomeOf(client.put("app/workers", text))))).toEqual(expected);
+    const ops = texts.map((value) => ({ op: "put", key: "app/workers", value }));
+    const { answer } = await send(follower.url, "POST /v1/batch", { body: { ops } });
+    expect(answer.results.map(({ error }) => error?.reason ?? "ok")).toEqual(expected);
+    expect(await textOf(client, "app/workers")).toBe("4");
+    const puts = await Promise.all(texts.map((body) => send(follower.url, "PUT /v1/kv/app/workers", { body })));
+    expect(puts.map(({ answer }) => answer.error?.reason ?? "ok")).toEqual(expected);
+    expect(puts[1].status).toBe(400);
+    const steps = [
+      { put: "other", value: "1" },
+      { put: "app/tls", value: "1" },
+    ];
+    for (const txn of [{ then: steps }, { else: steps }])
+      expect(await rejection(client.txn(txn))).toMatchObject(refusal);
+    expect(await client.get("other")).toBeNull();
+  }));
+
+test("etcd's port refuses nothing, on the leader or through a follower", () =>
+  inVirtualTime(async ({ client, leader, follower }) => {
+    await client.apply("app/", values);
+    for (const { id } of [leader, follower]) {
+      const put = { key: btoa("app/workers"), value: btoa(`put ${id}`) };
+      expect((await send(`http://n${id}:3`, "POST /v3/kv/put", { body: put })).status).toBe(200);
+      const success = [{ request_put: { ...put, value: btoa(`txn ${id}`) } }];
+      expect((await send(`http://n${id}:3`, "POST /v3/kv/txn", { body: { success } })).status).toBe(200);
+      expect(await textOf(client, "app/workers")).toBe(`txn ${id}`);
+    }
+    // A forwarded large put is no write of etcd.
+    const large = await send(follower.url, "PUT /v1/kv/app/workers?large=true", { body: "many" });
+    expect(large.answer.error).toMatchObject(refusal);
+  }));
+
+test("the retry of an applied put gets its result although the key has another type now", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, leader }) => {
+    const requestId = `${leader.node.view(0).appliedIndex}-put`;
+    const first = await client.put("app/workers", "many", { requestId });
+    await client.apply("app/", values, { failOnHotfix: false });
+    expect(await client.put("app/workers", "many", { requestId })).toEqual(first);
+    expect(await outcomeOf(client.put("app/workers", "many", { requestId: `${requestId}.2` }))).toBe("wrong_type");
+  }));
+
+test.each([
+  [{ workers: "auto" }, { workers: 4 }, "wrong_type"],
+  [{ workers: 4 }, { workers: "auto" }, "ok"],
+])("a put behind a proposed apply from %j to %j gets the verdict of the new type", (first, second, outcome) =>
+  inVirtualTime({ writeMs: 20 }, async ({ client, leader, world }) => {
+    await client.apply("app/", first);
+    using other = connect({ endpoints: [leader.endpoint] });
+    await other.revision();
+    const lastIndex = (): number => leader.node.inspect(0).log.lastIndex;
+    const [before, applied] = [lastIndex(), client.apply("app/", second)];
+    while (lastIndex() === before) await world.sleep(0.5);
+    expect(await outcomeOf(other.put("app/workers", "many"))).toBe(outcome);
+    await applied;
+  }),
+);
+
+test("a new leader checks a put against an apply that it has not applied yet", () =>
+  inVirtualTime({ delayMs: 20 }, async ({ cluster, client, leader, follower, other, world }) => {
+    cluster.requireResponses(leader);
+    const lastIndex = (): number => Math.min(...[follower, other].map(({ node }) => node.inspect(0).log.stableIndex));
+    const before = leader.node.inspect(0).log.lastIndex;
+    void client.apply("app/", { workers: 4 }).catch(() => undefined);
+    while (lastIndex() <= before) await world.sleep(0.5);
+    cluster.kill(leader.id);
+    expect(follower.node.view(0).revision).toBe(1);
+    const puts = [follower, other].map(({ url }) => send(url, "PUT /v1/kv/app/workers", { body: "many" }));
+    for (const { answer } of await Promise.all(puts)) expect(answer.error).toMatchObject(refusal);
+  }));
+
+test("a deposed leader does not refuse a put for a type that its successor has changed", () =>
+  inVirtualTime(async ({ cluster, world, client, leader, follower, other }) => {
+    await client.apply("app/", { workers: 4 });
+    cluster.pause(leader.id);
+    await cluster.agreedLeader([follower.id, other.id]);
+    using majority = connect({ endpoints: [follower.endpoint] });
+    await majority.apply("app/", { workers: "auto" });
+    await cluster.isolate(leader.id);
+    const put = send(leader.url, "PUT /v1/kv/app/workers", { body: "many" });
+    await world.sleep(10);
+    cluster.resume(leader.id);
+    await world.sleep(50);
+    cluster.heal();
+    expect((await put).status).toBe(200);
+  }));
+
+test("a user who may write a key but not read it does not learn its type", () =>
+  inVirtualTime(async ({ client, leader, follower, other }) => {
+    await client.apply("app/", values);
+    await enableUsers(leader, follower, other);
+    using root = connect({ endpoints: [leader.endpoint], credentials: { user: "root", password: passwords.root } });
+    await root.admin.addRole({ name: "blind", rights: [{ prefix: "app/", access: "write" }] });
+    await root.admin.addUser({ name: "blind", password: "b", roles: ["blind"] });
+    const messageFor = async (headers) =>
+      (await send(follower.url, "PUT /v1/kv/app/workers", { body: "many", headers })).answer.error.message;
+    expect(await messageFor(basic("writer"))).toContain("number");
+    expect(await messageFor(basic("blind", "b"))).toBe(
+      "Cannot put app/workers: the value does not have the type that an apply has recorded",
+    );
+    expect(await messageFor(basic("reader"))).not.toContain("type");
+  }));
