@@ -1,37 +1,37 @@
-/** Recognizes a format by the name or the first lines of a file, without parsing it. */
+/** Recognizes a format by the name of a file, or else by its first lines. It never looks into a comment. */
 import type { ImportFormat, JsonFormat } from "./formats.ts";
 import { isAssignment } from "./env_pairs.ts";
 import { readJsonText } from "../../src/lib/json.ts";
 
+/** Other `.cfg` and `.conf` files have many formats. */
 const formatsByFileName: readonly (readonly [RegExp, ImportFormat])[] = [
   [/\.ya?ml$/i, "yaml"],
   [/\.toml$/i, "toml"],
   [/\.properties$/i, "properties"],
-  [/\.env(?:rc|\.(?!json[cl]?$|[ct]sv$)[\w.-]+)?$/i, "env"],
+  [/\.jsonc?$/i, "json"],
+  [/\.(?:jsonl|ndjson)$/i, "proa"],
+  [/\.csv$/i, "csv"],
+  [/\.tsv$/i, "tsv"],
+  [/(?:\.(?:ini|cnf|editorconfig)|gitconfig|setup\.cfg)$/i, "ini"],
+  [/\.env(?:rc|\.[\w.-]+)?$/i, "env"],
 ];
 
 const sectionHeader = /^\s*\[(?!\[?\s*(?:["{\]]|\/[/*])|\[\[).+\]\s*(?:[;#].*)?$/;
 const closedValue = /^[^=]*=\s*(?:$|[^\s"'`]|"(?:[^"\\]|\\.)*"|'[^']*')/;
 
-/** The format that a file name implies. JSON, INI and tables are recognized by their content too. */
+/** The format that a file name implies. `json` and `proa` may also hold the dump of another store. */
 export function formatOfFileName(file: string): ImportFormat | null {
   return formatsByFileName.find(([name]) => name.test(file))?.[1] ?? null;
 }
 
-/** Whether the file may have `format`: its name implies no other format. */
+/** Whether the file may have `format`: its name implies no other kind of format. */
 export function fitsFileName(format: ImportFormat, file: string): boolean {
-  if (/\.(?:json[cl]?|ndjson)$/i.test(file)) return isJsonFormat(format);
-  if (/\.[ct]sv$/i.test(file)) return format === "csv" || format === "tsv";
-  return format === (formatOfFileName(file) ?? (hasIniName(file) ? "ini" : format));
+  const kindOf = (form: ImportFormat): ImportFormat => (isJsonFormat(form) ? "json" : form === "tsv" ? "csv" : form);
+  return kindOf(format) === kindOf(formatOfFileName(file) ?? format);
 }
 
 export function isJsonFormat(form: ImportFormat): form is JsonFormat {
   return form === "proa" || form === "etcd" || form === "consul" || form === "json";
-}
-
-/** Other `.cfg` and `.conf` files have many formats. */
-export function hasIniName(file: string): boolean {
-  return /(?:\.(?:ini|cnf|editorconfig)|gitconfig|setup\.cfg)$/i.test(file);
 }
 
 /** Whether an object or a list follows the leading comments. */
@@ -43,11 +43,11 @@ export function isJson(head: string): boolean {
 }
 
 /**
- * Whether the input is INI or TOML: it has the file name of INI, a section header, or `;` comments between values.
+ * Whether the input is INI or TOML: it has a section header, or `;` comments, or lower-case names with blanks around `=`.
  * `lines` are the first lines, without empty lines and `#` comments.
  */
-export function isIniOrToml(lines: readonly string[], file: string): boolean {
-  if (hasIniName(file) && !/^\s*(?:\{|\[\s*(?:\{"|$)|---|export\s)/.test(lines[0] ?? "")) return true;
+export function isIniOrToml(lines: readonly string[]): boolean {
+  if (/^\s*[\w.-]*[a-z][\w.-]* += +(?:["'[{+\d-]|true\b|false\b)/.test(lines[0]?.slice(0, 256) ?? "")) return true;
   let hasComment = false;
   let hasValue = false;
   for (const line of lines) {

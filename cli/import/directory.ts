@@ -1,6 +1,6 @@
 /** Reads a directory tree: each file is a key, named by its relative path, with exactly the file's bytes. */
 import type { Source } from "./formats.ts";
-import { checkLinkedFiles } from "./expanded_size.ts";
+import { Budget } from "./expanded_size.ts";
 import { LeaseMarks, marksFileName } from "./lease_marks.ts";
 import type { Pair } from "./pair.ts";
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
@@ -31,7 +31,7 @@ export function isSkippedName(name: string): boolean {
 }
 
 /** Lists and checks all files before any is read. Throws USAGE and TOO_LARGE. */
-export async function directorySource(directory: string): Promise<Source> {
+export async function directorySource(directory: string, budget = new Budget()): Promise<Source> {
   const files: { readonly key: string; readonly path: string }[] = [];
   const skippedFiles: string[] = [];
   const marks = new LeaseMarks();
@@ -46,7 +46,7 @@ export async function directorySource(directory: string): Promise<Source> {
       else skippedFiles.push(key);
     }
   };
-  await runInterruptibly(() => expand(listTree(realpathSync(directory)), ""));
+  await runInterruptibly(() => expand(listTree(realpathSync(directory), budget), ""));
   async function* pairs() {
     const batch: Pair[] = [];
     let bytes = 0;
@@ -65,7 +65,7 @@ export async function directorySource(directory: string): Promise<Source> {
 }
 
 /** Lists each real folder once, so the time does not depend on what the links expand to. */
-function listTree(root: string): Folder {
+function listTree(root: string, budget: Budget): Folder {
   /** Null while the folder is being listed. */
   const folders = new Map<string, Folder | null>();
   const distinct = { files: 0, bytes: 0 };
@@ -102,7 +102,8 @@ function listTree(root: string): Folder {
     return listing;
   };
   const tree = list(root, "");
-  checkLinkedFiles({ files: tree.files - distinct.files, bytes: tree.bytes - distinct.bytes });
+  budget.spend("entries", tree.files - distinct.files);
+  budget.spend("linkedBytes", tree.bytes - distinct.bytes);
   return tree;
 }
 

@@ -1,14 +1,16 @@
 /** Reads the formats that are parsed as a whole: YAML, TOML, INI, Java properties and nested JSON. */
+import { Budget } from "./expanded_size.ts";
 import { parseStrict, parseWithComments, readNestedJson } from "./json_text.ts";
 import { LeaseMarks } from "./lease_marks.ts";
-import { comparedBytesMax, rivalNotes } from "./rival_formats.ts";
+import type { Pair } from "./pair.ts";
 import { badDocument, type FlatDocument } from "./tree.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { unlessFailed } from "../../src/lib/errors.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
-import type { DocumentFormat } from "./formats.ts";
+import { keyText } from "../../src/wire/mod.ts";
+import type { DocumentFormat, Source } from "./formats.ts";
 import { runInterruptibly } from "../process/stop_signals.ts";
 
-export const documentBytesMax = 32 * 1024 * 1024;
+export { documentBytesMax } from "./expanded_size.ts";
 
 /** Bytes that suggest another encoding: NUL, the extra characters of Windows-1252, or a UTF-8 sequence. */
 const notLatin1 = /[\0\x80-\x9f]|[\xc2-\xdf][\xa0-\xbf]|[\xe0-\xef][\xa0-\xbf]{2}/;
@@ -20,46 +22,69 @@ export interface DocumentOptions {
   readonly flatten?: boolean;
   /** The number or name of one document in a YAML stream, or the number of one Spring profile. */
   readonly document?: string | undefined;
-  /** Whether only the content suggests YAML. */
-  readonly isGuess?: boolean;
+  /** Shared by the layers of an apply. */
+  readonly budget?: Budget | undefined;
 }
 
 /** "sections" is TOML or INI, as the content decides. Throws USAGE and TOO_LARGE. */
-export async function readDocument(
+export async function documentSource(
   chunks: AsyncIterable<Uint8Array>,
-  form: DocumentFormat | "sections",
-  options: DocumentOptions,
-): Promise<FlatDocument & { readonly form: DocumentFormat }> {
-  const bytes = await readAllBytes(chunks);
-  const decoded = decodeText(bytes);
-  if (!decoded.ok) {
-    const latin1 = bytes.toString("latin1");
-    if (form !== "properties" || notLatin1.test(latin1)) throw badDocument(decoded.reason);
-    const note = "the file is not UTF-8, so it was read as ISO-8859-1, as in Java";
-    return { ...(await readText(withLineFeeds(latin1), form, options)), form, notes: [note] };
+  from: DocumentFormat | "sections",
+  { budget = new Budget(), ...options }: DocumentOptions,
+): Promise<Source> {
+  const parts: Uint8Array[] = [];
+  for await (const chunk of chunks) {
+    budget.spend("text", chunk.length);
+    parts.push(chunk);
   }
-  const text = withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // the byte-order mark of a concatenated file
-  if (form !== "sections") return { ...(await readText(text, form, options)), form };
-  const { readTomlOrIni } = await import("./toml_or_ini.ts");
-  return runInterruptibly(() => readTomlOrIni(text, options.file ?? "-"));
+  const bytes = Buffer.concat(parts);
+  const decoded = decodeText(bytes);
+  if (!decoded.ok && (from !== "properties" || notLatin1.test(bytes.toString("latin1"))))
+    throw badDocument(decoded.reason);
+  const notes = decoded.ok ? [] : ["the file is not UTF-8, so it was read as ISO-8859-1, as in Java"];
+  // A concatenated file may have a byte-order mark.
+  const text = withLineFeeds(decoded.ok ? decoded.text : bytes.toString("latin1")).replaceAll("\n\uFEFF", "\n");
+  const form = from === "sections" ? await formatOfSections(text, options.file) : from;
+  const { pairs, ...document } = await readText(text, form, { ...options, budget });
+  return { ...document, form, titleLines: 0, notes, pairs: () => [pairs] };
+}
+
+/** An array of tables, an inline table, or a string or array of several lines. */
+const onlyToml = /^[ \t]*\[\[|^[\w \t."-]+=[ \t]*(?:"""|'''|\[[^\]\n]*$|(?:\[ *)?\{ *[\w.-]+ *=)/m;
+
+/** Many INI files are valid TOML with other values. Throws USAGE for those. */
+async function formatOfSections(text: string, file = "-"): Promise<"toml" | "ini"> {
+  if (onlyToml.test(text)) return "toml";
+  const [{ readToml }, { readIni }] = await Promise.all([import("./toml_pairs.ts"), import("./ini_pairs.ts")]);
+  const toml = await runInterruptibly(() => unlessFailed(() => readToml(text)));
+  if (toml === null) return "ini";
+  const textOf = ({ command: { key, value } }: Pair): string =>
+    JSON.stringify([
+      keyText(key),
+      keyText(value).replace(/^\[.*/s, (list) => list.replace(/\s|,\s*(?=\])/g, "").replaceAll("'", '"')),
+    ]);
+  const ini = new Set(unlessFailed(() => readIni(text, file))?.pairs.map(textOf));
+  if (toml.pairs.every((pair) => ini.has(textOf(pair)))) return "toml";
+  throw badDocument("its format is ambiguous, and INI and TOML give different values").with({
+    hint: "add --from ini to keep names and values as written, or --from toml to nest dotted names and convert numbers, dates and escapes",
+  });
 }
 
 async function readText(text: string, form: DocumentFormat, options: DocumentOptions): Promise<FlatDocument> {
+  const { budget } = options;
   switch (form) {
     case "yaml": {
       const { readYaml } = await import("./yaml_pairs.ts");
-      const document = await runInterruptibly(() => readYaml(text, options.flatten !== true, options.document));
-      const isCompared = options.isGuess === true && text.length <= comparedBytesMax;
-      const notes = [...(isCompared ? await rivalNotes(text, form, document.pairs) : []), ...(document.notes ?? [])];
-      return { ...document, notes, pairs: document.pairs.map(new LeaseMarks().readComments(text).apply) };
+      const document = await runInterruptibly(() => readYaml(text, options.flatten !== true, options.document, budget));
+      return { ...document, pairs: document.pairs.map(new LeaseMarks().readComments(text).apply) };
     }
     case "toml": {
       const { readToml } = await import("./toml_pairs.ts");
-      return runInterruptibly(() => readToml(text));
+      return runInterruptibly(() => readToml(text, budget));
     }
     case "ini": {
       const { readIni } = await import("./ini_pairs.ts");
-      return runInterruptibly(() => readIni(text, options.file));
+      return runInterruptibly(() => readIni(text, options.file, budget));
     }
     case "properties": {
       const { readProperties } = await import("./properties_pairs.ts");
@@ -67,21 +92,7 @@ async function readText(text: string, form: DocumentFormat, options: DocumentOpt
     }
     case "json": {
       const strict = parseStrict(text, 1) ?? (await parseWithComments(text, 1));
-      return runInterruptibly(() => readNestedJson(strict, 1));
+      return runInterruptibly(() => readNestedJson(strict, 1, { budget }));
     }
   }
-}
-
-async function readAllBytes(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const parts: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of chunks) {
-    parts.push(chunk);
-    bytes += chunk.length;
-    if (bytes <= documentBytesMax) continue;
-    throw new ProaError("TOO_LARGE", `Cannot import the document: it has more than ${documentBytesMax} bytes`, {
-      hint: "split it, or use JSON lines or CSV, which have no limit",
-    });
-  }
-  return Buffer.concat(parts);
 }

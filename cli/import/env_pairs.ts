@@ -1,9 +1,7 @@
 /**
- * Reads `.env` files as shells and dotenv write them, without expanding variables. The dotenv parsers are not used because
+ * Reads `.env` files as shells and dotenv write them, and rejects a value on which they disagree. The dotenv parsers are not used because
  * they skip malformed lines and cut `a#b` to `a` without an error.
  */
-import { envNoteTexts, notesOfQuoted, notesOfUnquoted } from "./env_dialects.ts";
-import { LineNotes } from "./line_notes.ts";
 import { badLine, pairOf, type Pair } from "./pair.ts";
 import { curlyQuoteError } from "../input/curly_quotes.ts";
 import { windowsPath } from "../input/escaped_field.ts";
@@ -30,14 +28,11 @@ interface PendingValue {
   readonly quote: string;
   /** Whether the value is a certificate or key in PEM format, without quotes. */
   readonly isPem: boolean;
-  /** The blanks after the equals sign, and the comment of a line that has no value. */
-  readonly skipped: string;
   text: string;
 }
 
 /** Parses the lines of a file in order. Throws USAGE. */
 export class EnvReader {
-  readonly notes = new LineNotes(envNoteTexts);
   private open: PendingValue | null = null;
 
   /** `isGuess`: neither the file name nor --from says that the input is a `.env` file. */
@@ -54,24 +49,16 @@ export class EnvReader {
     }
     if (/^\s*(?:#|$)/.test(text)) return null;
     const [, name, gap = "", rest = ""] = assignment.exec(text) ?? [];
-    // COLOR=#fff has a value, as in a shell.
-    const isComment = gap === "" ? /^#(?:\s|$)/.test(rest) : rest.startsWith("#");
-    const value = isComment ? "" : rest;
+    const value = gap !== "" && rest.startsWith("#") ? gap + rest : rest; // COLOR=#fff has a value, as in a shell
     if (name === undefined) throw badLine(number, "it is not NAME=VALUE", "a comment begins with #");
-    const quote = /^["'`]/.exec(value)?.[0] ?? "";
+    const quote = /^["']/.exec(value)?.[0] ?? "";
     if (quote === "" && /;\s*export\s+\w+=/.test(value))
       throw badLine(number, "it sets several variables", "put each variable on its own line");
-    if (this.isGuess && isAmbiguous(name, rest))
-      throw badLine(
-        number,
-        "its value depends on the format",
-        "specify the format: --from env, --from properties or --from toml",
-      );
+    if (this.isGuess && isAmbiguous(name, rest, gap !== ""))
+      throw badLine(number, "its value depends on the format", "add --from env, --from properties or --from toml");
     const error = value.startsWith("$'") ? "proa does not read the quotes $'…' of bash" : curlyQuoteError(value);
     if (error !== null) throw badLine(number, error, "JSON holds every value: direnv export json, or jq -n env");
-    if (gap !== "" && quote === "" && value !== "" && text.includes(`${name}=`)) this.notes.add("blanks", number);
-    const skipped = isComment ? gap + rest : gap;
-    this.open = { name, line: number, quote, isPem: value.startsWith("-----BEGIN "), skipped, text: value };
+    this.open = { name, line: number, quote, isPem: value.startsWith("-----BEGIN "), text: value };
     return continues(this.open, value) ? null : this.complete(this.open);
   }
 
@@ -86,7 +73,7 @@ export class EnvReader {
     this.open = null;
     if (open.quote === "") {
       const value = withoutComment(text.replaceAll("\\\n", ""), line);
-      for (const note of notesOfUnquoted(open.skipped + text, value)) this.notes.add(note, line);
+      rejectDoubts(value, unquotedDoubts, line);
       const pair = pairOf({ key: name, value }, line);
       return value === "" ? { ...pair, isBlank: true } : pair;
     }
@@ -94,25 +81,34 @@ export class EnvReader {
     const content = text.slice(1, end);
     const rest = text.slice(end + 1).trim();
     if (text.startsWith('"') && windowsPath.test(content))
-      throw badLine(
-        line,
-        "the value begins like a Windows path, whose backslashes would be escapes",
-        "put single quotes around it",
-      );
+      throw badLine(line, "the value begins like a Windows path, whose backslashes would be escapes", literalHint);
     if (rest !== "" && !rest.startsWith("#")) throw badLine(line, "text follows the quote that closes the value");
-    for (const note of notesOfQuoted(open.quote, content, text.slice(end + 1))) this.notes.add(note, line);
-    return pairOf(
-      {
-        key: name,
-        value: text.startsWith('"')
-          ? unescaped(content)
-          : open.quote === "'"
-            ? content.replaceAll(escapedQuote, "'")
-            : content,
-      },
-      line,
-    );
+    if (open.quote === "'") return pairOf({ key: name, value: content.replaceAll(escapedQuote, "'") }, line);
+    rejectDoubts(content.replace(knownEscape, " "), doubleQuotedDoubts, line);
+    const value = content.replace(knownEscape, (_, character: string) => controls[character] ?? character);
+    return pairOf({ key: name, value }, line);
   }
+}
+
+/** What shells, `docker --env-file` and the dotenv libraries read differently. */
+type Doubts = readonly (readonly [RegExp, string])[];
+
+const doubleQuotedDoubts: Doubts = [
+  [/\\/, "programs disagree about whether its backslash is an escape"],
+  [/\$[\w{($!@#*?-]|`/, "other programs expand its $ or backtick, and proa expands nothing"],
+];
+
+const unquotedDoubts: Doubts = [
+  ...doubleQuotedDoubts,
+  [/^#(?:\s|$)|\s;/, "programs disagree about whether its # or ; begins a comment"],
+  [/[ \t][A-Z_][A-Z\d_]*=/, "a shell reads its second NAME=VALUE as another variable"],
+];
+
+const literalHint =
+  "write the value as it should be stored, in single quotes; or use JSON or YAML, as in sops --output-type json";
+
+function rejectDoubts(value: string, doubts: Doubts, line: number): void {
+  for (const [pattern, reason] of doubts) if (pattern.test(value)) throw badLine(line, reason, literalHint);
 }
 
 /** Whether a value continues after its latest line, which begins with the opening quote or the line feed before it. */
@@ -127,6 +123,8 @@ function withoutComment(text: string, line: number): string {
   const comment = text.slice(start);
   if (value.split('"').length % 2 === 0 && comment.includes('"'))
     throw badLine(line, "a # inside quotes would begin a comment", "put single quotes around the whole value");
+  if (/^\s#+[^#\s]/.test(comment))
+    throw badLine(line, "its # may begin a comment", "put a space after the #, or single quotes around the value");
   return value.trimEnd();
 }
 
@@ -142,23 +140,12 @@ function closingQuote(text: string, quote: string): number {
   return -1;
 }
 
-/** Whether Java properties or TOML would give another value: by their escapes, or a # after a lower-case name. */
-function isAmbiguous(name: string, value: string): boolean {
-  if (/^['`]/.test(value)) return false;
-  if (/\\(?:u[0-9a-f]{4}|[:=#!])/i.test(value.replaceAll("\\\\", ""))) return true;
-  return !value.startsWith('"') && /[a-z]/.test(name) && /(?:^|\s)#|\\/.test(value);
+/** Whether Java properties or TOML would give another key or value. Only they have lower-case names. */
+function isAmbiguous(name: string, value: string, isSpaced: boolean): boolean {
+  if (!/[a-z]/.test(name)) return false;
+  if (name.includes(".") ? /^(?:["[{]|\d+_)/.test(value) : isSpaced && /^[[{]/.test(value)) return true;
+  return value.startsWith('"') ? value.includes("\\u") : !value.startsWith("'") && /(?:^|\s)#|\\/.test(value);
 }
 
-const characterOf: Readonly<Record<string, string>> = {
-  n: "\n",
-  r: "\r",
-  t: "\t",
-  '"': '"',
-  "\\": "\\",
-  $: "$",
-  "`": "`",
-};
-
-function unescaped(text: string): string {
-  return text.replace(/\\(.)/gs, (escape, character: string) => characterOf[character] ?? escape);
-}
+const knownEscape = /\\([nrt"\\$`])/g;
+const controls: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };

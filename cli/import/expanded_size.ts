@@ -3,25 +3,40 @@
  * names above it, so a small input can stand for gigabytes.
  */
 import { ProaError } from "../../src/lib/errors.ts";
-import { commandHardLimits } from "../../src/wire/limits.ts";
+import { commandHardLimits, scanCostMax } from "../../src/wire/limits.ts";
 
-/** The keys and values of one document, which are all in memory at once. Bytes. */
-const expandedBytesMax = 128 * 1024 * 1024;
+/** The text of documents, which are parsed as a whole. Bytes. */
+export const documentBytesMax = 32 * 1024 * 1024;
 
-/** The entries that aliases or links may add to those in the input. Each takes about a kilobyte until it is written. */
-const addedEntriesMax = 500_000;
+const limits = {
+  text: [documentBytesMax, "bytes of text"],
+  /** Of documents, which are all in memory at once. */
+  bytes: [128 * 1024 * 1024, "bytes of keys and values"],
+  /** What aliases or links add to the input. Each entry takes about a kilobyte until it is written. */
+  entries: [500_000, "additional entries"],
+  /** The files that links repeat. They are not all in memory at once. */
+  linkedBytes: [4 * 1024 ** 3, "bytes in linked files"],
+  /** The comparison of an apply can visit no more. */
+  keys: [scanCostMax, "keys"],
+} as const;
 
-/** The contents of the files that links may repeat. Unlike a document, they are not all in memory at once. Bytes. */
-const linkedBytesMax = 4 * 1024 ** 3;
+type Limit = keyof typeof limits;
 
-/** Throws TOO_LARGE. */
-export function checkExpandedBytes(bytes: number): void {
-  if (bytes > expandedBytesMax) throw tooLarge(`${expandedBytesMax} bytes of keys and values`);
-}
+/** What one input has used of each limit. The layers of an apply share one budget. */
+export class Budget {
+  private readonly spent = new Map<Limit, number>();
 
-/** Throws TOO_LARGE. */
-export function checkAddedEntries(entries: number): void {
-  if (entries > addedEntriesMax) throw tooLarge(`${addedEntriesMax} additional entries`);
+  /** Throws TOO_LARGE unless `amount` is left. */
+  check(limit: Limit, amount: number): void {
+    const [max, unit] = limits[limit];
+    if ((this.spent.get(limit) ?? 0) + amount > max) throw tooLarge(`${max} ${unit}`);
+  }
+
+  /** Throws TOO_LARGE. */
+  spend(limit: Limit, amount: number): void {
+    this.check(limit, amount);
+    this.spent.set(limit, (this.spent.get(limit) ?? 0) + Math.max(0, amount));
+  }
 }
 
 /** A list becomes one value, so no node would accept a larger list. Throws TOO_LARGE. */
@@ -29,17 +44,8 @@ export function checkListBytes(bytes: number): void {
   if (bytes > commandHardLimits.valueBytesMax) throw tooLarge(`${commandHardLimits.valueBytesMax} bytes in one list`);
 }
 
-/** Checks the copies of files that links to folders add to a directory. Throws TOO_LARGE. */
-export function checkLinkedFiles({ files, bytes }: { readonly files: number; readonly bytes: number }): void {
-  if (files <= addedEntriesMax && bytes <= linkedBytesMax) return;
-  const limit = files > addedEntriesMax ? `${addedEntriesMax} files` : `${linkedBytesMax} bytes`;
-  throw new ProaError("TOO_LARGE", `Cannot import the directory: its symbolic links add more than ${limit}`, {
-    hint: "each link to a folder counts as a copy of that folder; remove links, or import the folders separately",
-  });
-}
-
 function tooLarge(limit: string): ProaError {
-  return new ProaError("TOO_LARGE", `Cannot import the document: it expands to more than ${limit}`, {
-    hint: "each alias counts as a copy, and each key repeats the names above it; split the document",
+  return new ProaError("TOO_LARGE", `Cannot import the input: it expands to more than ${limit}`, {
+    hint: "all layers count together, an alias or a link counts as a copy, and a key repeats the names above it; split the input, or import JSON lines or CSV",
   });
 }

@@ -20,8 +20,8 @@ export class ExportFrame {
     const { isFirst } = this;
     this.isFirst = false;
     if (this.declaredKeys !== null) throw badLine(line, "it follows the end of the export");
-    if (isFirst && isHeader(value)) {
-      if (value["format"] !== exportFormat.format || value["version"] !== exportFormat.version)
+    if (isFirst && value["format"] === exportFormat.format) {
+      if (value["version"] !== exportFormat.version)
         throw badLine(line, "it is another format", "--from json makes a key of each of its names");
       this.isExport = true;
       this.prefix = bytesOfJson("prefix", value) ?? this.prefix;
@@ -48,15 +48,6 @@ export class ExportFrame {
         : `the export declares ${this.declaredKeys} keys but holds a different number`;
     throw new ProaError("USAGE", `Cannot finish the import: ${reason}`);
   }
-}
-
-/** A configuration file may have a setting called `format`, but then it has other settings too. */
-function isHeader(value: Readonly<Record<string, unknown>>): boolean {
-  const names = ["format", "version", "revision", "prefix", "prefix_b64"];
-  return (
-    value["format"] === exportFormat.format ||
-    ("format" in value && Object.keys(value).every((name) => names.includes(name)))
-  );
 }
 
 function isTrailer(value: Readonly<Record<string, unknown>>): boolean {

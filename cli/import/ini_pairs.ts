@@ -1,18 +1,18 @@
 /**
  * Reads INI files as PHP, Python, git, MySQL and systemd write them. Where the dialects disagree, a value stays as
- * written or a note names its line. The `ini` package is not used because it cuts `a#b` to `a`, turns `'1.10'` into
+ * written or its line is rejected. The `ini` package is not used because it cuts `a#b` to `a`, turns `'1.10'` into
  * `1.1`, and splits a multi-line value into names, all without an error.
  *
  * Nothing is expanded or inherited, and no other file is read: `!includedir` is a key like any other. A name without a
- * value has the empty value. A repeated name, or `a[] = 1`, gives a JSON list of strings.
+ * value has the empty value. `a[] = 1` gives a JSON list of strings.
  */
-import { checkExpandedBytes } from "./expanded_size.ts";
-import { LineNotes } from "./line_notes.ts";
+import { Budget } from "./expanded_size.ts";
 import { badLine, pairOf } from "./pair.ts";
 import type { FlatDocument } from "./tree.ts";
+import { windowsPath } from "../input/escaped_field.ts";
 import { stringEnd } from "../../src/lib/json.ts";
 
-export interface IniEntry {
+interface IniEntry {
   /** The section and the name, joined by a slash. */
   readonly key: string;
   readonly line: number;
@@ -22,69 +22,59 @@ export interface IniEntry {
   readonly isBlank: boolean;
 }
 
-export interface IniDocument extends FlatDocument {
-  readonly entries: readonly IniEntry[];
-}
-
-const noteTexts = {
-  comment: "a comment was removed from the value",
-  marker: "a ; or # was kept as part of the value",
-  repeated: "the values of a repeated name were stored as a JSON list",
-  backslash: "backslashes inside quotes were kept as written",
-  quotes: "the quotes around a value were removed, although Python keeps them",
-  joined: "a line was joined to the value above it",
-  reference: "a reference to another value was not expanded",
-  inherited: "a value of [DEFAULT] was not copied to the other sections",
-} as const;
-
 type Value = Pick<IniEntry, "value" | "isQuoted">;
 
 const sectionHeader = /^\[(?!\[[^\]]*\]\])(.+?)\]\s*(?:[;#].*)?$/;
 const bareName = /^([\w.-]+)(?:\s+[;#].*)?$/;
 const includeDirective = /^(!include(?:dir)?)(\s.*)$/;
 const commentOrEnd = /^\s*(?:[;#]|$)/;
-/** The files of git, MySQL, PHP, EditorConfig and systemd, in which indentation has no meaning. */
-const ignoresIndentation = /(?:gitconfig|git[/\\]config|php\.ini|\.(?:gitmodules|cnf|editorconfig|service))$/i;
+/** The files of git, MySQL, PHP, EditorConfig and systemd, in which indentation has no meaning, and a name may be repeated. */
+const flatDialect = /(?:gitconfig|git[/\\]config|php\.ini|\.(?:gitmodules|cnf|editorconfig|service))$/i;
+/** In these files, each indented line continues a value. */
+const pythonDialect = /(?:setup\.cfg|(?:tox|pytest)\.ini)$/i;
+const quoteHint = "put single quotes around the value";
 
 /** `text` has LF line endings. Throws USAGE and TOO_LARGE. */
-export function readIni(text: string, file = "-"): IniDocument {
-  const reader = new IniReader(text.split("\n"), !ignoresIndentation.test(file));
-  const entries = [...reader.entries()];
-  checkExpandedBytes(entries.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0));
-  const groups = new Map<
-    string,
-    { readonly line: number; readonly values: string[]; readonly isBlank: boolean; isList: boolean }
-  >();
-  for (const { key, line, value, isBlank } of entries) {
-    const name = key.replace(/\[\]$/, ""); // an element of a PHP array
-    const group = groups.getOrInsert(name, { line, values: [], isBlank, isList: name !== key });
-    if (group.values.push(value) === 1 || group.isList) continue;
-    group.isList = true;
-    reader.notes.add("repeated", line);
+export function readIni(text: string, file = "-", budget = new Budget()): FlatDocument {
+  const dialect = flatDialect.test(file) ? "flat" : pythonDialect.test(file) ? "python" : null;
+  const groups = new Map<string, [IniEntry, ...IniEntry[]]>();
+  for (const entry of new IniReader(text.split("\n"), dialect).entries()) {
+    budget.spend("bytes", entry.key.length + entry.value.length);
+    const key = entry.key.replace(/\[\]$/, ""); // an element of a PHP array
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [entry]);
+    else if (dialect === "flat" || key !== entry.key) group.push(entry);
+    else
+      throw badLine(
+        entry.line,
+        `it repeats the name of line ${group[0].line}`,
+        "remove one line, or write NAME[] = VALUE for each item of a list",
+      );
   }
-  const pairs = [...groups].map(([key, { line, values, isBlank, isList }]) => {
-    const pair = pairOf({ key, value: isList ? JSON.stringify(values) : values[0] }, line);
-    return isBlank && !isList ? { ...pair, isBlank } : pair;
+  const pairs = [...groups].map(([key, group]) => {
+    const [{ key: written, line, value, isQuoted, isBlank }] = group;
+    if (group.length > 1 || written !== key)
+      return pairOf({ key, value: JSON.stringify(group.map((item) => item.value)) }, line);
+    const [, own, other] = /%\((\w+)\)s|\$\{([\w:]+)\}/.exec(isQuoted ? "" : value) ?? [];
+    const name = own ?? other?.replace(":", "/");
+    if (name !== undefined && [key.replace(/[^/]*$/, ""), "DEFAULT/", ""].some((section) => groups.has(section + name)))
+      throw badLine(
+        line,
+        "it refers to another value, and proa expands nothing",
+        `write that value in its place, or ${quoteHint}`,
+      );
+    return { ...pairOf({ key, value }, line), isBlank };
   });
-  const hasOtherSections = entries.some(({ key }) => !key.startsWith("DEFAULT/"));
-  for (const { key, line, value, isQuoted } of entries) {
-    if (isQuoted) reader.notes.add("quotes", line);
-    if (/%\(\w+\)s|\$\{[\w:.]+\}/.test(value)) reader.notes.add("reference", line);
-    if (hasOtherSections && key.startsWith("DEFAULT/")) reader.notes.add("inherited", line);
-  }
-  const notes = reader.notes.list();
-  if (pairs.length === 0) notes.push("the input was read as INI, and has only section headers and comments");
-  return { pairs, nulls: [], entries, notes };
+  return { pairs, nulls: [] };
 }
 
 class IniReader {
-  readonly notes = new LineNotes(noteTexts);
   /** The index of the next line, which is also the number of the latest line. */
   private next = 0;
 
   constructor(
     private readonly lines: readonly string[],
-    private readonly joinsIndented: boolean,
+    private readonly dialect: "flat" | "python" | null,
   ) {}
 
   *entries(): Generator<IniEntry, void, void> {
@@ -115,7 +105,7 @@ class IniReader {
     const end = /^["']/.test(text) ? quotedEnd(joined.trim()) : -1;
     const isQuoted = end !== -1 && commentOrEnd.test(joined.trim().slice(end + 1));
     const first = isQuoted ? joined.trim().slice(0, end + 1) : this.withoutComment(joined, line);
-    const indented = this.joinsIndented ? this.readIndented(first, indent) : [];
+    const indented = this.dialect === "flat" ? [] : this.readIndented(first, indent);
     if (indented.length > 0) return { value: [first, ...indented].join("\n").trim(), isQuoted: false };
     if (!isQuoted) return { value: first, isQuoted };
     return { value: first.startsWith('"') ? this.unescaped(first.slice(1, -1), line) : first.slice(1, -1), isQuoted };
@@ -127,7 +117,6 @@ class IniReader {
     const parts = [text.slice(1)];
     while (this.next < this.lines.length) {
       const part = this.lines[this.next++] ?? "";
-      this.notes.add("joined", this.next);
       const end = closingQuote(part, 0);
       parts.push(end === -1 ? part : part.slice(0, end));
       if (end === -1) continue;
@@ -145,7 +134,6 @@ class IniReader {
       parts.push(part.slice(0, -1));
       if (this.next === this.lines.length) throw badLine(line, "the value is incomplete");
       part = (this.lines[this.next++] ?? "").trimEnd();
-      this.notes.add("joined", this.next);
     }
     return parts.join("") + part;
   }
@@ -163,32 +151,36 @@ class IniReader {
       if (commentOrEnd.test(text)) continue;
       if (indentOf(raw) <= indent) break;
       if (isComplete && parts.length === 0 && (/^\w[\w .-]*=(?!=)/.test(text) || sectionHeader.test(text))) break;
+      const mayBeEntry = /^[\w.-]+(?: *=(?!=)|:\s)/.test(text) || (isComplete && bareName.test(text));
+      if (mayBeEntry && this.dialect === null)
+        throw badLine(
+          at + 1,
+          "it may be a setting, or continue the value above it",
+          "remove its indentation, or put double quotes around the whole value",
+        );
       parts.push("\n".repeat(emptyLines) + text);
       [emptyLines, this.next] = [0, at + 1];
-      this.notes.add("joined", this.next);
     }
     return parts;
   }
 
-  /** A comment needs a space on both sides of its marker, so that `#fff` and `Order #5` stay whole. */
+  /** A comment needs a space on both sides of its marker, so that `#fff` and `a;b` stay whole. */
   private withoutComment(text: string, line: number): string {
     let isInQuotes = false;
-    let hasMarker = false;
     for (const { 0: found, index } of text.matchAll(/\\.|"|(?<=\s)[;#]+/g)) {
       if (found === '"') isInQuotes = !isInQuotes;
       if (isInQuotes || !/^[;#]/.test(found)) continue;
       const value = text.slice(0, index).trim();
       const after = text.charAt(index + found.length);
-      const isScalar = !hasMarker && /^(?:[-+]?\d[\d._]*|true|false|on|off|yes|no)$/i.test(value);
-      if (isScalar || (after === "" ? value !== "" : /\s/.test(after))) {
-        this.notes.add("comment", line);
-        return value;
-      }
-      if (!hasMarker) this.notes.add("marker", line);
-      hasMarker = true;
+      const isScalar = /^(?:[-+]?\d[\d._]*|true|false|on|off|yes|no)$/i.test(value);
+      if (isScalar || (after === "" ? value !== "" : /\s/.test(after))) return value;
+      if (value !== "")
+        throw badLine(
+          line,
+          "its ; or # may begin a comment, or belong to the value",
+          `put a space after it, or ${quoteHint}`,
+        );
     }
-    // PHP and git begin a comment without a space too.
-    if (/[;#]/.test(text.replace(/"[^"]*"/g, ""))) this.notes.add("marker", line);
     return text.trim();
   }
 
@@ -196,7 +188,12 @@ class IniReader {
   private unescaped(content: string, line: number): string {
     const escape = /\\(["\\])/g;
     if (!content.replace(escape, "").includes("\\")) return content.replace(escape, "$1");
-    this.notes.add("backslash", line);
+    if (!windowsPath.test(content) && !content.replace(/\\["\\ntb]/g, "").includes("\\"))
+      throw badLine(
+        line,
+        "git reads its backslash as an escape, and PHP keeps it",
+        "write the value as it should be stored, in single quotes",
+      );
     return content;
   }
 }

@@ -2,22 +2,21 @@
  * Reads keys and values from JSON: lines or lists of records, etcdctl or consul output, or one object whose names are
  * keys.
  */
+import { formatOfFileName } from "./detection.ts";
+import type { DocumentOptions } from "./documents.ts";
 import { ExportFrame } from "./export_frame.ts";
 import { parseStrict, parseWithComments, readNestedJson, parseKeepingDigits } from "./json_text.ts";
 import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
-import { splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
-import { badLine, leasedPair, pairOf, type Gap, type Pair } from "./pair.ts";
-import { holdsSettings, mayHoldSettings } from "./settings_or_record.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { isDataKind, settingsHint, splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
+import { badLine, isKnownField, leasedPair, pairOf, type Gap, type Pair } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, bytesOfJson, percentDecode, utf8Text } from "../../src/lib/key_text.ts";
 import { firstInvalidLine, notUtf8 } from "../../src/lib/text_encoding.ts";
-import type { JsonFormat, Source } from "./formats.ts";
+import type { ImportFormat, JsonFormat, Source } from "./formats.ts";
 import { valueText } from "./tree.ts";
 import type { KeyType } from "../../src/lib/value_types.ts";
 import { runInterruptibly } from "../process/stop_signals.ts";
 import { keyText } from "../../src/wire/mod.ts";
-import { quoteWord } from "../../src/lib/shell_quote.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -27,15 +26,8 @@ interface ParsedPiece extends Omit<JsonPiece, "bytes"> {
   readonly text: string;
 }
 
-interface KeyedObject {
-  readonly names: ReadonlySet<string>;
-  readonly pairs: readonly Pair[];
-}
-
 /** An object of this size can have enough names to delay a stop signal noticeably. Bytes. */
 const slowPieceBytes = 1024 * 1024;
-
-const emptyObject: KeyedObject = { names: new Set(), pairs: [] };
 
 /** Streams the keys of JSON input: splits it into values, and parses and interprets each value. */
 export class JsonSource implements Source {
@@ -46,40 +38,30 @@ export class JsonSource implements Source {
   /** The keys that were skipped because their value is null. */
   readonly nulls: string[] = [];
   readonly nullTypes = new Map<string, KeyType>();
-  /** Whether a nested object became a single value. */
+  /** Whether a nested object became a single value, as --from json asks. */
   hasNested = false;
   private readonly pages = new DumpPages();
   private otherGap: Gap | null = null;
   private readonly guard = new Base64Guard();
-  /** Covers JSON lines with only a key and a value. They are proa's own format, so they are never rejected. */
-  private readonly lineValues = new Base64Evidence();
   /** The format of the latest piece. */
   form: JsonFormat;
   /** The etcdctl keys before the first one with a value. If none has a value, they were listed without their values. */
   private withoutValue: Pair[] | null = [];
-  /** The latest object whose names are keys. */
-  private latest = emptyObject;
-  private pieces = 0;
-  /** Why the first object is not a record. It is read as settings, unless another object follows. */
-  private recordError: ProaError | null = null;
-  /** Says that the only object can be a record or settings. */
-  private loneNotes: readonly string[] = [];
+  private previous: JsonPiece["position"] | null = null;
+  /** The first object, which is settings unless another object follows. */
+  private lone: ParsedPiece | null = null;
+  /** The format of the file name. */
+  private readonly named: ImportFormat | null;
 
   /** If `from` is null, each record's format is detected from its fields. */
   constructor(
     private readonly chunks: AsyncIterable<Uint8Array>,
     private readonly from: JsonFormat | null,
-    private readonly file: string,
-    private readonly splitsObjects = false,
+    private readonly options: DocumentOptions,
   ) {
     this.splitter = new JsonSplitter(from !== "json");
     this.form = from ?? "proa";
-  }
-
-  get notes(): readonly string[] {
-    // The lines may be a Consul export without `flags`.
-    const encoded = "warning: all values look like base64, and were not decoded; --from consul decodes them";
-    return [...this.loneNotes, ...(this.lineValues.isLikely ? [encoded] : [])];
+    this.named = formatOfFileName(options.file ?? "-");
   }
 
   get exportPrefix(): Uint8Array {
@@ -100,6 +82,10 @@ export class JsonSource implements Source {
     }
     yield await this.parse(this.splitter.finish());
     yield this.finish();
+    const { lone } = this;
+    if (lone === null) return;
+    this.form = "json";
+    yield await runInterruptibly(() => this.readMembers(lone));
   }
 
   private async parse(pieces: readonly JsonPiece[]): Promise<readonly Pair[]> {
@@ -108,7 +94,8 @@ export class JsonSource implements Source {
       const text = utf8Text(bytes);
       if (text === null) throw badLine(line + firstInvalidLine(bytes) - 1, `it ${notUtf8}`);
       const parsed = parseStrict(text, line) ?? (text.startsWith("{") ? await parseWithComments(text, line) : null);
-      if (parsed === null || !isRecord(parsed.value)) throw badLine(line, "it is not a JSON object");
+      if (parsed === null || !isRecord(parsed.value))
+        throw badLine(line, "it is not a JSON object", place.position === "kvs" ? settingsHint : undefined);
       const piece = { value: parsed.value, text: parsed.text, line, ...place };
       const read = bytes.length > slowPieceBytes ? await runInterruptibly(() => this.push(piece)) : this.push(piece);
       for (const pair of read) pairs.push(pair);
@@ -119,74 +106,47 @@ export class JsonSource implements Source {
 
   /** The pairs up to `piece`, in order. The pairs of `piece` itself may be returned by the next call. Throws USAGE. */
   private push(piece: ParsedPiece): readonly Pair[] {
-    const { latest } = this;
-    const { value } = piece;
+    const { lone } = this;
+    this.lone = null;
+    if (lone !== null) return [...this.push(lone), ...this.push(piece)];
     const read = this.read(piece);
-    const isGuess = this.from === null && this.form === "proa";
-    const isAmbiguous = isGuess && piece.position === "element";
-    if (isGuess && !isAmbiguous && this.lineValues.isPossible && "value" in value && Object.keys(value).length === 2)
-      for (const pair of read) this.lineValues.add(pair);
-    const pairs = isAmbiguous ? read.flatMap((pair) => this.guard.push(pair)) : [...this.guard.finish(), ...read];
-    if (this.latest !== latest || latest === emptyObject || pairs.length === 0) return pairs;
-    this.latest = emptyObject;
-    return [...latest.pairs, ...pairs];
+    const isAmbiguous = this.from === null && this.form === "proa" && piece.position === "element";
+    return isAmbiguous ? read.flatMap((pair) => this.guard.push(pair)) : [...this.guard.finish(), ...read];
   }
 
   private read(piece: ParsedPiece): readonly Pair[] {
     const { value, line, position } = piece;
-    if (this.recordError !== null) throw this.recordError;
-    this.pieces++;
-    this.loneNotes = [];
+    const { previous, named } = this;
+    this.previous = position;
     if (this.from !== "json" && position === "alone") {
       if (this.frame.consume(value, line)) return [];
       if (isResponseEnvelope(value)) {
         this.pages.endPage(value, line);
         return [];
       }
-      if (mayBeKeyCount(value))
-        this.otherGap ??= {
-          line,
-          reason: "it looks like the output of kv ls --count; if it is data, pass --from json",
-        };
+      if (previous === "kvs") throw badLine(line, "it has the list kvs of a dump, but other names too", settingsHint);
+      if (mayBeKeyCount(value) && named === null)
+        this.otherGap ??= { line, reason: `it looks like the output of kv ls --count; ${settingsHint}` };
     }
     if (position === "kvs") this.pages.addKey(value);
-    const wrapped = this.from === null ? wrappedRecords(value, line) : null;
+    const mayBeWrapped = this.from === null && (named !== "json" || !("kind" in value) || isDataKind(value["kind"]));
+    const wrapped = mayBeWrapped ? wrappedRecords(value, line) : null;
     if (wrapped !== null) {
       this.form = "json";
       this.otherGap ??= wrappedGap(value, line);
       const { records, nulls } = splitNulls(wrapped);
-      for (const name of nulls) this.nulls.push(name);
+      for (const key of nulls) this.nulls.push(key);
       return records.map((record) => pairOf(record, line));
     }
-    const mayBeLone = this.from === null && this.pieces === 1 && position === "alone";
-    return mayBeLone ? this.readFirstObject(piece) : this.readObject(piece);
-  }
-
-  /** A setting may be named `key`, like the field of a record. */
-  private readFirstObject(piece: ParsedPiece): readonly Pair[] {
-    const { value, text, line } = piece;
-    const object = { value, text, file: this.file };
-    try {
-      const pairs = this.readObject(piece);
-      if (this.form !== "json" && mayHoldSettings(object))
-        this.loneNotes = ["the object was read as one record; --from json makes a key of each of its names"];
-      return pairs;
-    } catch (error) {
-      if (!(error instanceof ProaError) || !holdsSettings(object)) throw error;
-      this.recordError = error;
-    }
-    this.form = "json";
-    this.nulls.length = 0;
-    this.nullTypes.clear();
-    this.latest = { names: new Set(Object.keys(value)), pairs: this.readMembers(piece) };
-    if (Object.keys(value).some((name) => name.toLowerCase() === "value"))
-      this.loneNotes = [`line ${line} was read as settings, not as a record; --from json confirms that`];
+    if (this.from !== null || previous !== null || position !== "alone" || !holdsSettings(value, named))
+      return this.readObject(piece);
+    this.lone = piece;
     return [];
   }
 
   private readMembers(piece: ParsedPiece): readonly Pair[] {
-    const keepsObjects = !this.splitsObjects;
-    const { pairs, nullTypes = [] } = readNestedJson(piece, piece.line, { keepsObjects });
+    const keepsObjects = this.from === "json";
+    const { pairs, nullTypes = [] } = readNestedJson(piece, piece.line, { keepsObjects, budget: this.options.budget });
     for (const [name, type] of nullTypes) {
       this.nulls.push(name);
       this.nullTypes.set(name, type);
@@ -200,14 +160,9 @@ export class JsonSource implements Source {
     this.form = this.from ?? this.detectFormat(piece);
     if (this.form === "etcd") return this.withValues(etcdPair(value, line), "value" in value);
     if (this.form === "consul") return [consulPair(value, line)];
-    if (this.from === null && Object.keys(value).sort().join() === "Key,Value") {
-      const hint = `--from consul decodes Consul's base64 values; for plain values: jq -c ${quoteWord("{key: .Key, value: .Value}")}`;
-      throw badLine(line, "the fields key and value must be lowercase", hint);
-    }
-    if (this.form === "json" && position === "alone") {
-      const pairs = this.readMembers(piece);
-      return this.from === null ? this.releasePrevious(Object.keys(value), pairs, line) : pairs;
-    }
+    if (this.form === "json" && position === "alone") return this.readMembers(piece);
+    if (this.from === null && "Key" in value)
+      throw badLine(line, "the fields key and value must be lowercase", `--from consul decodes it; ${settingsHint}`);
     if (typeof value["key"] === "string" && value["value"] === null) {
       this.nulls.push(value["key"]);
       return [];
@@ -216,36 +171,10 @@ export class JsonSource implements Source {
   }
 
   private detectFormat({ value, line, position, followsHeader }: ParsedPiece): JsonFormat {
-    const isKey = "key" in value || "key_b64" in value;
-    if ((isKey && "flags" in value) || ("Key" in value && "Flags" in value)) return "consul";
-    if (!isKey) return "json";
+    if (hasConsulFlags(value)) return "consul";
     if (this.frame.isExport || !("create_revision" in value)) return "proa";
     if (followsHeader === true && canonicalBase64(value["key"]) !== null) return "etcd";
     return detectEtcdOrProa(value, line, this.form === "etcd" || position === "kvs");
-  }
-
-  /**
-   * Holds back the pairs of this object, and returns the pairs of the previous object. Throws if the objects look like
-   * rows of a table: their field names repeat, or include "key" and "value". Such names must not become keys.
-   */
-  private releasePrevious(names: readonly string[], pairs: readonly Pair[], line: number): readonly Pair[] {
-    const { latest } = this;
-    const isKeyed = ["key", "value"].every((field) => names.some((name) => name.toLowerCase() === field));
-    if (
-      isKeyed ||
-      (names.length > 0 && names.length === latest.names.size && names.every((name) => latest.names.has(name)))
-    ) {
-      const reason = isKeyed
-        ? "the fields key and value must be lowercase"
-        : "it has the same names as the object before it";
-      throw badLine(
-        line,
-        reason,
-        `make records with jq -c ${quoteWord("{key: .NAME, value: .NAME}")}; --from json makes each name a key`,
-      );
-    }
-    this.latest = { names: new Set(names), pairs };
-    return latest.pairs;
   }
 
   private withValues(pair: Pair, hasValue: boolean): readonly Pair[] {
@@ -267,8 +196,32 @@ export class JsonSource implements Source {
       this.otherGap ??= { line: first.line, reason };
     }
     this.frame.check(this.keys);
-    return [...withoutValue, ...this.latest.pairs, ...this.guard.finish()];
+    return [...withoutValue, ...this.guard.finish()];
   }
+}
+
+/** Whether the only object of an input is settings. Without a file name, an object that may be a mistyped record is not. */
+function holdsSettings(object: Fields, formatOfName: ImportFormat | null): boolean {
+  const names = Object.keys(object).map((name) => name.toLowerCase());
+  if (formatOfName === "proa" || isExactRecord(object)) return false;
+  if (formatOfName === "json" || !(names.includes("key") || names.includes("key_b64"))) return true;
+  return !names.includes("value") && names.filter((name) => !isKnownField(name)).length > 1;
+}
+
+/** Whether an object has only the fields of a record of proa, etcd or Consul, with their types. */
+function isExactRecord(object: Fields): boolean {
+  const names = Object.keys(object);
+  if (typeof (object["key"] ?? object["Key"] ?? object["key_b64"]) !== "string") return false;
+  if (hasConsulFlags(object)) return names.every((name) => consulFields.includes(name.toLowerCase()));
+  if ("create_revision" in object) return names.every(isKnownField);
+  const typed = names.map((name) => `${name}:${typeof object[name]}`);
+  return ("value" in object || "value_b64" in object) && typed.every((field) => recordField.test(field));
+}
+
+const recordField = /^(?:(?:op|ttl|(?:key|value)(?:_b64)?):string|(?:ttl|if_rev|lease):number|if_absent:boolean)$/;
+
+function hasConsulFlags(object: Fields): boolean {
+  return typeof (object["flags"] ?? object["Flags"]) === "number" && ("value" in object || "Value" in object);
 }
 
 /** Whether `value` is the output of etcdctl, `proa kv ls --json` or `GET /v1/kv` with its `kvs` removed. */
@@ -405,40 +358,28 @@ class DumpPages {
 const heldMax = 200;
 
 /** Detects records that may be a Consul export without `flags`: guessing either way would store wrong values. */
-class Base64Evidence {
-  /** False once a value is not valid base64. */
-  isPossible = true;
-  isLikely = false;
-
-  add({ command }: Pair): void {
-    if (!this.isPossible) return;
-    const text = keyText(command.value);
-    const decoded = canonicalBase64(text);
-    this.isPossible = decoded !== null;
-    // Words such as "true" are valid base64 too, but they have no padding and do not decode to text.
-    this.isLikely =
-      decoded !== null && (this.isLikely || text.endsWith("=") || /^[\P{C}\t\r\n]{3,}$/u.test(utf8Text(decoded) ?? ""));
-  }
-}
-
 class Base64Guard {
   /** The records so far, all with values that are valid base64; null once the list is known to be plain text. */
   private held: Pair[] | null = [];
-  private readonly evidence = new Base64Evidence();
+  private isLikely = false;
 
   /** Returns the pairs that can be imported now. Throws USAGE. */
   push(pair: Pair): readonly Pair[] {
     if (this.held === null) return [pair];
     this.held.push(pair);
-    this.evidence.add(pair);
-    return this.evidence.isPossible && this.held.length < heldMax ? [] : this.finish();
+    const text = keyText(pair.command.value);
+    const decoded = canonicalBase64(text);
+    // Words such as "true" are valid base64 too, but they have no padding and do not decode to text.
+    this.isLikely =
+      decoded !== null && (this.isLikely || text.endsWith("=") || /^[\P{C}\t\r\n]{3,}$/u.test(utf8Text(decoded) ?? ""));
+    return decoded !== null && this.held.length < heldMax ? [] : this.finish();
   }
 
   /** Returns the pairs that were held back. Throws USAGE. */
   finish(): readonly Pair[] {
     const held = this.held ?? [];
     this.held = null;
-    if (!this.evidence.isLikely) return held;
+    if (!this.isLikely) return held;
     throw badLine(
       held[0]?.line ?? 1,
       "all values look like base64, as in a Consul export",

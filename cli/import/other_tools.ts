@@ -17,11 +17,16 @@ export function wrappedRecords(value: Fields, line: number): readonly Fields[] |
     return kubernetesRecords(value, line);
   const { action, node } = value;
   // The root directory of etcd 2 has no key.
-  if (typeof action === "string" && isRecord(node) && (typeof node["key"] === "string" || node["dir"] === true))
+  const isNode = isRecord(node) && (typeof node["key"] === "string" || node["dir"] === true);
+  if (
+    typeof action === "string" &&
+    isNode &&
+    Object.keys(value).every((name) => /^(?:action|node|prevNode)$/.test(name))
+  )
     return leavesOf(node);
   const { header } = value;
   if (isRecord(header) && "revision" in header && "cluster_id" in header)
-    throw badLine(line, "it is the output of an etcdctl command other than get", fromJsonHint);
+    throw badLine(line, "it is the output of an etcdctl command other than get", settingsHint);
   if (isRecord(value["Header"]) && Array.isArray(value["Events"]))
     throw badLine(line, "it is the output of etcdctl watch", 'import the output of etcdctl get --prefix "" -w json');
   if (
@@ -29,10 +34,15 @@ export function wrappedRecords(value: Fields, line: number): readonly Fields[] |
     typeof (value["code"] ?? value["errorCode"]) === "number"
   )
     throw new QuotingError(
-      badLine(line, "it is an error response", fromJsonHint),
-      badLine(line, `it is an error response: ${quotedValue(value["message"])}`, fromJsonHint),
+      badLine(line, "it is an error response", settingsHint),
+      badLine(line, `it is an error response: ${quotedValue(value["message"])}`, settingsHint),
     );
   return null;
+}
+
+/** Whether a Kubernetes object of this kind is read as its data. */
+export function isDataKind(kind: unknown): boolean {
+  return /^(?:ConfigMap|Secret|(?:ConfigMap|Secret)?List)$/.test(String(kind));
 }
 
 /** Separates the keys whose value is null, with which a patch of Kubernetes removes a key. */
@@ -60,7 +70,7 @@ const errorResponses = [
   "cause,errorCode,index,message",
 ];
 
-const fromJsonHint = "--from json makes a key of each of its names";
+export const settingsHint = "--flatten reads it as settings";
 
 function kubernetesRecords(value: Fields, line: number): readonly Fields[] {
   const { kind, items } = value;
@@ -72,7 +82,7 @@ function kubernetesRecords(value: Fields, line: number): readonly Fields[] {
     throw badLine(line, `it is a list of ${items.length} objects, whose keys may collide`, hint);
   }
   if (kind !== "ConfigMap" && kind !== "Secret")
-    throw badLine(line, "it is a Kubernetes object, but not a ConfigMap or Secret", fromJsonHint);
+    throw badLine(line, "it is a Kubernetes object, but not a ConfigMap or Secret", settingsHint);
   if (kind === "ConfigMap")
     return [...membersOf(value["data"], "value"), ...membersOf(value["binaryData"], "value_b64")];
   // As in Kubernetes, stringData overrides data.

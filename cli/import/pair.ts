@@ -51,7 +51,7 @@ export function pairOf(fields: Fields, line: number): Pair {
       line,
       `there is no field ${JSON.stringify(unknown)}`,
       `a record has the fields ${knownFields}; make records with jq -c '.[] | {key: .NAME, value: .NAME}', ` +
-        "or pass --from json to make each name of an object a key",
+        "or pass --flatten or --from json to read an object as settings",
     );
   }
   for (const name of ["key", "value"]) {

@@ -1,20 +1,12 @@
 /** Reads Java properties. */
 // Bun wraps a dynamic import of CommonJS in `(m) => helper(m.default)`, and its minifier may also name the helper `m`.
 import properties from "dot-properties";
-import { LineNotes } from "./line_notes.ts";
 import { badLine, pairOf, type Pair } from "./pair.ts";
 import type { FlatDocument } from "./tree.ts";
-
-const noteTexts = {
-  backslash: "a backslash was read as an escape, as in Java, although the value may be a path or a pattern",
-  blanks: "blanks after the value were kept, as in Java",
-  marker: "a # was kept as part of the value, as in Java",
-} as const;
 
 /** `wanted` is the number of one Spring profile. Throws USAGE. */
 export function readProperties(text: string, wanted: string | undefined): FlatDocument {
   const pairs: Pair[] = [];
-  const notes = new LineNotes(noteTexts);
   let line = 1;
   let counted = 0;
   // Spring separates the documents of profiles by #---. Merging them would give every key the last profile's value.
@@ -26,19 +18,22 @@ export function readProperties(text: string, wanted: string | undefined): FlatDo
     const [start, , , end] = node.range;
     line += text.slice(counted, start).split("\n").length - 1;
     counted = start;
+    const written = text.slice(start, end).replaceAll("\\\\", "");
     // Java rejects a malformed \u escape; the parser would drop its backslash.
-    if (/\\u(?![0-9a-fA-F]{4})/.test(text.slice(start, end).replaceAll("\\\\", "")))
+    if (/\\u(?![0-9a-fA-F]{4})/.test(written))
       throw badLine(line, "\\u must be followed by four hexadecimal digits", "write a backslash twice");
     if ((documentOf.get(node.key) ?? document) !== document)
       throw badLine(line, "a later document, after #---, sets its key again", "select one with --document NUMBER");
-    const written = text.slice(start, end).replaceAll("\\\\", "");
-    if (/\\[^tnrfu\s:=#!]|\b[A-Za-z]:\\[tnrf]/.test(written)) notes.add("backslash", line);
-    if (/[ \t]$/.test(node.value) && !written.endsWith("\\ ")) notes.add("blanks", line);
-    if (/\s#\s/.test(written)) notes.add("marker", line);
+    if (/\\(?![tnrfu])[\w.]|\b[A-Za-z]:\\[tnrf]/.test(written))
+      throw badLine(
+        line,
+        "Java would drop the backslash of what looks like a path or a pattern",
+        "write a backslash twice",
+      );
     documentOf.set(node.key, document);
     pairs.push(pairOf({ key: node.key, value: node.value }, line));
   }
   if (wanted !== undefined && !(/^[1-9]\d*$/.test(wanted) && Number(wanted) <= document))
     throw badLine(0, `the input has no document ${wanted}`, `--document takes a number from 1 to ${document}`);
-  return { pairs, nulls: [], notes: notes.list() };
+  return { pairs, nulls: [] };
 }

@@ -1,12 +1,10 @@
-/** Opens the input of an import. The format comes from --from, the file name or the first lines, in that order. */
-import type { DocumentFormat, ImportFormat, Source } from "./formats.ts";
+/** Opens the input of an import. --from or the file name decides the format, and the first lines only if neither does. */
+import type { ImportFormat, Source } from "./formats.ts";
 import { formatOfFileName, isIniOrToml, isJson, isJsonFormat } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import { JsonSource } from "./json_pairs.ts";
 import { LeaseMarks } from "./lease_marks.ts";
-import { LineNotes } from "./line_notes.ts";
-import { badLine, type Gap, type Pair, QuotingError, shortList } from "./pair.ts";
-import { comparedBytesMax, rivalNotes } from "./rival_formats.ts";
+import { badLine, type Gap, QuotingError, shortList } from "./pair.ts";
 import {
   indexColumnCount,
   layoutOf,
@@ -15,13 +13,13 @@ import {
   type Separator,
   type TableLayout,
 } from "./table_layout.ts";
-import { ignoredColumns, pairsOfTable, tableNoteTexts } from "./table_pairs.ts";
-import { type Line, linesIn } from "../input/line_reader.ts";
+import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
+import { linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
 import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
-import { readDocument, type DocumentOptions } from "./documents.ts";
+import { documentSource, type DocumentOptions } from "./documents.ts";
 import { quotable, withoutCredentials } from "../../src/lib/secrets.ts";
 
 type Chunks = AsyncGenerator<Uint8Array, void, void>;
@@ -30,13 +28,14 @@ type Chunks = AsyncGenerator<Uint8Array, void, void>;
 const headBytes = 64 * 1024;
 
 export interface SourceOptions extends ColumnNames, DocumentOptions {
-  /** Makes a key of each nested value in JSON settings. Unlike `flatten`, it still recognizes records and dumps. */
-  readonly splitsObjects?: boolean;
-  /** Rejects an input of only white space, which is the output of a program that has failed. */
-  readonly needsContent?: boolean;
+  /** The error for an input of only white space, which is the output of a program that has failed. */
+  readonly ifEmpty?: ProaError | undefined;
 }
 
-const yamlStart = /^\s*(?:---|%YAML|(?:[\p{L}\d_./$-]+|"[^"]*"|'[^']*'):(?:\s|$))/u;
+const yamlStart = /^\s*(?:---|%YAML|\{|(?:[\p{L}\d_./$-]+|"[^"]*"|'[^']*'):(?:\s|$))/u;
+
+/** A dotted name, whose value YAML would cut at a #, or Java would unescape. */
+const yamlOrProperties = /^[\w-]+\.[\w.-]+: +[^\s"'#][^#]*?(?: #\S|\\)/;
 
 /** The source for `chunks`, which are UTF-8. `explicitFormat` is the value of --from. Throws USAGE for an unknown format. */
 export async function sourceOf(
@@ -47,59 +46,46 @@ export async function sourceOf(
   const { file = "-", flatten = false } = options;
   const { head, all } = await peekHead(chunks);
   const text = new TextDecoder().decode(head);
-  if (options.needsContent === true && head.length < headBytes && text.trim() === "") throw emptyInputError();
+  if (options.ifEmpty !== undefined && head.length < headBytes && text.trim() === "") throw options.ifEmpty;
   const lines = text.split(/[\r\n]+/).filter((line) => !/^\s*(?:#|$)/.test(line));
   const [first = ""] = lines;
   if (first.startsWith("```")) throw badLine(1, "the input is in a Markdown code fence", "remove the lines with ```");
-  const hasTableName = /\.[ct]sv$/i.test(file);
-  const titledLayout = explicitFormat === null && hasTableName ? layoutOf(text, undefined, options) : null;
-  if (titledLayout !== null) return tableSource(all, titledLayout, false); // its title may look like another format
-  const from = explicitFormat ?? formatOfFileName(file) ?? (isIniOrToml(lines, file) ? "sections" : null);
+  const from = explicitFormat ?? formatOfFileName(file) ?? (isIniOrToml(lines) ? "sections" : null);
   if (from === "yaml" || from === "toml" || from === "ini" || from === "sections" || from === "properties")
     return documentSource(all, from, options);
   if (from === null ? isJson(text) : isJsonFormat(from)) {
-    if (flatten && (from ?? "json") === "json") return documentSource(all, "json", options);
-    return new JsonSource(all, from !== null && isJsonFormat(from) ? from : null, file, options.splitsObjects);
+    if (flatten && (explicitFormat ?? "json") === "json") return documentSource(all, "json", options);
+    return new JsonSource(
+      all,
+      explicitFormat !== null && isJsonFormat(explicitFormat) ? explicitFormat : null,
+      options,
+    );
   }
   // A value may hold what looks like a header. Excel writes sep=; above a table.
   if (from === "env" || (from === null && (first === "" || isAssignment(first)) && !/^"?sep=[,;|\t]"?$/i.test(first)))
     return envSource(all, from === null);
-  const layout = layoutOf(text, separatorsOf(from), options);
+  const layout = layoutOf(text, separatorsOf(explicitFormat), options);
   // A title above a table may look like YAML, and an indented line of YAML may look like a header.
   const isTable =
-    hasTableName || (layout !== null && first !== "---" && !/^(?:\s|[^\r\n]*: )/.test(text.slice(layout.start)));
+    from !== null || (layout !== null && first !== "---" && !/^(?:\s|[^\r\n]*:\s)/.test(text.slice(layout.start)));
   const isErrorText = /^(?:error|fatal|proa|curl): /i.test(first); // of the program at the other end of the pipe
-  if (from === null && yamlStart.test(first) && !isTable && !isErrorText)
-    return documentSource(all, "yaml", { ...options, isGuess: true });
-  if (layout !== null) return tableSource(all, layout, from !== null);
+  if (yamlStart.test(first) && !isTable && !isErrorText) {
+    if (first !== "---" && lines.some((line) => yamlOrProperties.test(line)))
+      throw badLine(
+        0,
+        "a # or a backslash makes its values depend on the format",
+        "add --from yaml or --from properties",
+      );
+    return documentSource(all, "yaml", options);
+  }
+  if (layout !== null) return tableSource(all, layout, explicitFormat !== null);
   const line = text.slice(0, text.indexOf(first)).split(/\r\n?|\n/).length;
   if (from === null && lines.every((other) => /^\s*;/.test(other))) return documentSource(all, "ini", options);
+  if (first === "" && head.length < headBytes) return { form: from ?? "csv", titleLines: 0, pairs: () => [] };
   if (first.includes("\uFFFD")) throw badLine(line, `it ${notUtf8}`);
-  throw from !== null || isTable || options.keyColumn !== undefined
-    ? noKeyColumnError({ first, line }, from, options)
+  throw isTable || options.keyColumn !== undefined
+    ? noKeyColumnError({ first, line }, explicitFormat, options)
     : unknownFormatError({ first, line });
-}
-
-export function emptyInputError(): ProaError {
-  const hint = "check the file or the command that produces it; add --allow-empty-input if that is intended";
-  return badLine(0, "the input is empty", hint);
-}
-
-async function documentSource(
-  chunks: Chunks,
-  from: DocumentFormat | "sections",
-  options: DocumentOptions,
-): Promise<Source> {
-  const {
-    form,
-    pairs,
-    nulls,
-    blanks,
-    nullTypes,
-    notes = [],
-    partial = null,
-  } = await readDocument(chunks, from, options);
-  return { form, titleLines: 0, notes, nulls, blanks, nullTypes, partial, pairs: () => [pairs] };
 }
 
 function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): Source {
@@ -108,19 +94,16 @@ function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): 
     ...(indexColumnCount(layout.columns) > borders ? ["(index)"] : []),
     ...ignoredColumns(layout.columns),
   ];
-  const notes = new LineNotes(tableNoteTexts);
   let partial: Gap | null = null;
   return {
     form: layout.separator === "\t" ? "tsv" : "csv",
     titleLines: layout.headerLine - 1,
-    get notes() {
-      return [...(ignored.length === 0 ? [] : [`ignored columns: ${shortList(ignored)}`]), ...notes.list()];
-    },
+    notes: ignored.length === 0 ? [] : [`ignored columns: ${shortList(ignored)}`],
     get partial() {
       return partial;
     },
     async *pairs() {
-      partial = yield* pairsOfTable(decodeChunks(chunks, layout.start), layout, isExplicit, notes);
+      partial = yield* pairsOfTable(decodeChunks(chunks, layout.start), layout, isExplicit);
     },
   };
 }
@@ -190,30 +173,13 @@ async function peekHead(chunks: Chunks): Promise<{ readonly head: Uint8Array; re
 
 function envSource(chunks: Chunks, isGuess: boolean): Source {
   const reader = new EnvReader(isGuess);
-  let formatNotes: readonly string[] = [];
-  return {
-    form: "env",
-    titleLines: 0,
-    get notes() {
-      return [...formatNotes, ...reader.notes.list()];
-    },
-    async *pairs() {
-      const marks = new LeaseMarks();
-      const head: { lines: string[]; pairs: Pair[]; bytes: number } = { lines: [], pairs: [], bytes: 0 };
-      const read = (line: Line): Pair | null => {
-        const pair = reader.push(line);
-        if (!isGuess || head.bytes > comparedBytesMax) return pair;
-        head.lines.push(new TextDecoder().decode(line.bytes));
-        head.bytes += line.bytes.length + 1;
-        if (pair !== null) head.pairs.push(pair);
-        return pair;
-      };
-      for await (const lines of linesIn(chunks)) {
-        for (const { bytes } of lines) if (bytes[0] === 0x23) marks.readComments(new TextDecoder().decode(bytes));
-        yield lines.flatMap((line) => read(line) ?? []).map(marks.apply);
-      }
-      reader.finish();
-      formatNotes = await rivalNotes(head.lines.join("\n"), "env", head.pairs);
-    },
-  };
+  async function* pairs() {
+    const marks = new LeaseMarks();
+    for await (const lines of linesIn(chunks)) {
+      for (const { bytes } of lines) if (bytes[0] === 0x23) marks.readComments(new TextDecoder().decode(bytes));
+      yield lines.flatMap((line) => reader.push(line) ?? []).map(marks.apply);
+    }
+    reader.finish();
+  }
+  return { form: "env", titleLines: 0, pairs };
 }

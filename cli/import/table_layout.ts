@@ -40,7 +40,8 @@ export function layoutOf(
   const lines = head.split(/\r\n|\n|\r/, titleLinesMax + 3);
   let start = 0;
   for (const [at, line] of lines.slice(0, titleLinesMax + 1).entries()) {
-    for (const separator of allowed) {
+    // A header may call its first column #.
+    for (const separator of /^\s*#(?![,;\t|])/.test(line) ? [] : allowed) {
       const cells = cellsOf(line, separator);
       const columns = withRoles(cells.map(nameOf), names);
       if (columns.some((name) => name === "key" || name === "key_b64")) {

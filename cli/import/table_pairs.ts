@@ -1,7 +1,6 @@
 /** Reads keys and values from a CSV or TSV table, row by row. Every cell is treated as text. */
 import { pipeline, Readable } from "node:stream";
 import { CsvError, Parser, type Options } from "csv-parse";
-import type { LineNotes } from "./line_notes.ts";
 import { badLine, QuotingError, isKnownField, knownFields, pairOf, shortList, type Gap, type Pair } from "./pair.ts";
 import { indexColumnCount, nameOf, type TableLayout } from "./table_layout.ts";
 import { quotedValue } from "../../src/lib/secrets.ts";
@@ -11,13 +10,17 @@ const rowBytesMax = 4 * 1024 * 1024;
 /** The number of rows in a batch. */
 const rowsMax = 500;
 
-export const tableNoteTexts = {
-  blanks: "blanks around a cell without quotes were removed, although other programs keep them",
-  backslash: "a backslash was kept, although PostgreSQL and MySQL write it as an escape",
-  quotes: "quotes around a cell were removed, although other programs keep them in TSV",
+/** What programs read differently in a row: the cause, and the remedy. */
+const doubts = {
+  blanks: ["some programs keep the blanks around a cell", "remove them, or put quotes around the cell"],
+  backslash: [
+    "PostgreSQL and MySQL write a backslash as an escape, and other programs as itself",
+    "save the table as CSV",
+  ],
+  quotes: ["some programs keep the quotes around a cell of TSV", "remove them, or save the table as CSV"],
 } as const;
 
-type TableNote = keyof typeof tableNoteTexts;
+type Doubt = keyof typeof doubts;
 
 interface Row {
   /** The row as it was written. */
@@ -35,7 +38,6 @@ export async function* pairsOfTable(
   text: AsyncIterable<string>,
   { separator, columns, hasRowNames, headerLine }: TableLayout,
   isExplicit: boolean,
-  notes: LineNotes<TableNote>,
 ): AsyncGenerator<readonly Pair[], Gap | null, void> {
   checkColumns(columns, headerLine);
   // The parser's own count takes a CRLF inside quotes for two lines.
@@ -61,11 +63,11 @@ export async function* pairsOfTable(
   let rows = 0;
   let gap: Gap | null = null;
   let header: readonly string[] | null = null;
-  let headerStyle: readonly TableNote[] = [];
+  let headerStyle: readonly Doubt[] = [];
   try {
     for await (const { record, raw, line } of parser as AsyncIterable<Row>) {
       const names = (header ??= record.map(nameOf));
-      if (line === headerLine) headerStyle = notesOfRow(raw, separator);
+      if (line === headerLine) headerStyle = doubtsOf(raw, separator);
       const declared = separator === "|" ? declaredRows(record) : null;
       if (declared !== null && declared > rows) gap = { line, reason: `the table holds ${rows} of ${declared} rows` };
       if (line === headerLine || record.every((cell) => cell === "") || (separator === "|" && isSeparatorRow(record)))
@@ -78,7 +80,8 @@ export async function* pairsOfTable(
       if (hasRowNames && record.length < columns.length) throw badLine(line, "it has fewer cells than the first row");
       pairs.push(pairOfRow(record, columns, line));
       // Blanks or quotes that the header has too are the style of the table.
-      for (const note of notesOfRow(raw, separator)) if (!headerStyle.includes(note)) notes.add(note, line);
+      const doubt = doubtsOf(raw, separator).find((kind) => !headerStyle.includes(kind));
+      if (doubt !== undefined) throw badLine(line, doubts[doubt][0], doubts[doubt][1]);
       rows++;
       if (pairs.length < rowsMax) continue;
       yield pairs;
@@ -92,17 +95,16 @@ export async function* pairsOfTable(
   return gap;
 }
 
-function notesOfRow(raw: string, separator: TableLayout["separator"]): readonly TableNote[] {
+function doubtsOf(raw: string, separator: TableLayout["separator"]): readonly Doubt[] {
   if (separator === "|" || !/[ "\\]/.test(raw)) return [];
   const row = raw.replace(/^[\r\n]+|[\r\n]+$/g, "");
   const cells = row.replace(/"[^"]*"/g, '""').split(separator);
-  const notes: TableNote[] = [];
-  if (cells.some((cell) => cell !== cell.trim() && !cell.trim().startsWith('"'))) notes.push("blanks");
-  if (separator !== "\t") return notes;
-  if (/\\[\\tnrN]/.test(row)) notes.push("backslash");
-  // A spreadsheet quotes only a cell with a separator, a quote or a line break.
-  if (/(?:^|\t)"[^"\t\n,]*"(?:\t|$)/.test(row)) notes.push("quotes");
-  return notes;
+  const found: Doubt[] = cells.some((cell) => cell !== cell.trim() && !cell.trim().startsWith('"')) ? ["blanks"] : [];
+  if (separator !== "\t") return found;
+  if (/\\[\\tnrN]/.test(row)) found.push("backslash");
+  // A spreadsheet quotes only a cell with a separator, a quote, a line break or outer blanks.
+  if (/(?:^|\t)"(?! )[^"\t\n,]*(?<! )"(?:\t|$)/.test(row)) found.push("quotes");
+  return found;
 }
 
 /** The label of a totals row below a table. Real keys are seldom capitalized. */

@@ -1,5 +1,6 @@
 /** Reads TOML. Numbers are normalized, and dates keep their precision. */
 import { parse, TomlDate, TomlError } from "smol-toml";
+import type { Budget } from "./expanded_size.ts";
 import { badLine } from "./pair.ts";
 import { checkDepth, flatten, Literal, type FlatDocument } from "./tree.ts";
 import { linesOfKeys } from "../config/toml_lines.ts";
@@ -9,7 +10,7 @@ import { summaryOf } from "../../src/runtime/library_errors.ts";
 const tomlTime = /(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)?/gi;
 
 /** Throws USAGE. */
-export function readToml(text: string): FlatDocument {
+export function readToml(text: string, budget?: Budget): FlatDocument {
   // The parser truncates times to milliseconds, so finer times are looked up in the text.
   const spellings = new Map<string, readonly string[]>();
   for (const time of new Set(text.match(tomlTime))) {
@@ -32,7 +33,7 @@ export function readToml(text: string): FlatDocument {
   try {
     const marked = withInvalidDatesMarked(text);
     if (marked !== text) parse(marked, { integersAsBigInt: true });
-    return flatten(withLiterals(parse(text, { integersAsBigInt: true }), timeText), { first: 1, lineOf });
+    return flatten(withLiterals(parse(text, { integersAsBigInt: true }), timeText), { first: 1, lineOf }, { budget });
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     throw badLine(error.line, summaryOf(error), "if the file is not TOML, name its format with --from");

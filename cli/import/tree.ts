@@ -1,5 +1,5 @@
 /** Turns a nested document into keys: the names on the path to each value, joined by slashes. */
-import { checkExpandedBytes } from "./expanded_size.ts";
+import { Budget } from "./expanded_size.ts";
 import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
 import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { type Entry, type Members, type Nesting, visitLeaves } from "../../src/lib/flatten.ts";
@@ -27,8 +27,6 @@ export interface FlatDocument {
   /** See `Source.blanks`. */
   readonly blanks?: string[];
   readonly nullTypes?: Map<string, KeyType>;
-  /** Tells the user how ambiguous input was interpreted. */
-  readonly notes?: readonly string[];
   readonly partial?: Gap | null;
 }
 
@@ -43,20 +41,23 @@ export interface DocumentLines {
 export interface FlattenOptions {
   /** Stores each top-level mapping as one JSON value. */
   readonly keepsObjects?: boolean;
+  readonly budget?: Budget | undefined;
 }
 
 /** Mappings may be objects or Maps. Lists and empty mappings are stored as JSON. Throws USAGE and TOO_LARGE. */
-export function flatten(document: unknown, lines: DocumentLines, { keepsObjects }: FlattenOptions = {}): FlatDocument {
+export function flatten(
+  document: unknown,
+  lines: DocumentLines,
+  { keepsObjects, budget = new Budget() }: FlattenOptions = {},
+): FlatDocument {
   const members = membersOf(document, 0);
   if (members === null) throw badLine(lines.first, "the top level must be a mapping of names to values");
   const nesting: Nesting = {
     prefix: "",
     membersOf: ({ value, depth }) => (keepsObjects === true ? null : membersOf(value, depth)),
   };
-  let bytes = 0;
   visitLeaves(members, nesting, ({ key, value }) => {
-    bytes += key.length + (typeof value === "string" ? value.length : 0);
-    checkExpandedBytes(bytes);
+    budget.spend("bytes", key.length + (typeof value === "string" ? value.length : 0));
   });
   const pairs: Pair[] = [];
   const blanks: string[] = [];

@@ -13,8 +13,8 @@ import {
   type Alias,
   Scalar,
 } from "yaml";
-import { LineNotes } from "./line_notes.ts";
-import { splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
+import { Budget } from "./expanded_size.ts";
+import { isDataKind, splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, QuotingError, shortList } from "./pair.ts";
 import { badDocument, blank, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
 import { checkYamlSize } from "./yaml_size.ts";
@@ -22,7 +22,7 @@ import type { ProaError } from "../../src/lib/errors.ts";
 import { numberOf } from "../../src/lib/value_types.ts";
 
 /** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. `wanted` is the value of --document. Throws USAGE. */
-export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatDocument {
+export function readYaml(text: string, unwraps: boolean, wanted?: string, budget = new Budget()): FlatDocument {
   const lineCounter = new LineCounter();
   const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
   // The parser's own check for duplicate names takes quadratic time.
@@ -33,16 +33,14 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   if (issue !== undefined) throw invalidYaml(lineAt(issue.pos[0]), issue);
   const first = lineAt(document.contents?.range[0]);
   const targets = aliasTargets(document, lineAt);
-  checkYamlSize(document.contents, targets);
-  const notes = dialectNotes(document, lineAt);
+  checkYamlSize(document.contents, targets, budget);
   keepLiterals(document, lineAt);
   const tree = resolveDocument(document, targets);
-  const isWrapped =
-    unwraps && document.has("apiVersion") && /^(?:ConfigMap|Secret|List)$/.test(String(document.get("kind")));
+  const isWrapped = unwraps && document.has("apiVersion") && isDataKind(document.get("kind"));
   const object = isWrapped ? (JSON.parse(valueText(tree)) as Record<string, unknown>) : {};
   const wrapped = wrappedRecords(object, first);
   const lineOf = (key: string): number => lineAt(offsetOfKey(document.contents, key) ?? document.contents?.range[0]);
-  if (wrapped === null) return { ...flatten(tree, { first, lineOf }), notes };
+  if (wrapped === null) return flatten(tree, { first, lineOf }, { budget });
   const { records, nulls } = splitNulls(wrapped);
   const pairs = records.map((record) => locatedPair(record, () => lineOf(`data/${String(record["key"])}`)));
   const blanks = nulls.length === 0 ? [] : (flatten(tree, { first, lineOf }).blanks ?? []);
@@ -81,7 +79,7 @@ function invalidYaml(line: number, { code, message }: YAMLError): ProaError {
 }
 
 function hasContent({ contents, errors, warnings }: Document.Parsed): boolean {
-  return errors.length + warnings.length > 0 || !isScalar(contents) || contents.value !== null;
+  return errors.length + warnings.length > 0 || !isScalar(contents) || contents.source !== "";
 }
 
 /** The document with the number or Kubernetes name `wanted`, or else the only document. */
@@ -153,37 +151,13 @@ function offsetOfKey(node: unknown, key: string): number | null {
   return found;
 }
 
-const noteTexts = {
-  typed: "a list item was stored as a JSON string, although some YAML parsers read it as a number or a boolean",
-  merges: "the first << of a mapping takes precedence, although some YAML parsers prefer the last",
-} as const;
-
-/** The booleans of YAML 1.1, and its numbers with underscores, in base 2 or in base 60. */
-const typedInOldYaml = /^(?:yes|no|on|off|[-+]?(?:\d+_[\d_.]*|0b[01_]+|[1-9]\d*(?::[0-5]?\d)+))$/i;
-
-/** A value outside of a list is stored as written, so its type matters only inside the JSON of a list. */
-function dialectNotes(document: Document, lineAt: (offset?: number) => number): readonly string[] {
-  const notes = new LineNotes(noteTexts);
-  visit(document, {
-    Map(_position, { items }) {
-      const [, second] = items.map(({ key }) => key).filter((key) => isScalar(key) && typeof key.value === "symbol");
-      if (isScalar(second)) notes.add("merges", lineAt(second.range?.[0]));
-    },
-    Scalar(position, { type, tag, value, source = "", range }, ancestors) {
-      if (position === "key" || type !== "PLAIN" || tag !== undefined || !ancestors.some(isSeq)) return;
-      const isQuotedNumber = typeof value === "number" && valueText([new Literal(source, "text")]) !== `[${source}]`;
-      if (isQuotedNumber || typedInOldYaml.test(source)) notes.add("typed", lineAt(range?.[0]));
-    },
-  });
-  return notes.list();
-}
-
 function keepLiterals(document: Document, lineAt: (offset?: number) => number): void {
   visit(document, {
     Map(_position, map) {
       if (map.tag === "tag:yaml.org,2002:set")
         throw badLine(lineAt(map.range?.[0]), "sets are not supported", "use a list");
       const names = new Set<string | undefined>();
+      let merges = 0;
       for (const item of map.items) {
         const { key } = item;
         if (!isScalar(key))
@@ -192,7 +166,14 @@ function keepLiterals(document: Document, lineAt: (offset?: number) => number): 
             "a name must be a scalar",
             "put quotes around a value that begins with {{",
           );
-        if (typeof key.value === "symbol") continue; // the merge key, <<
+        if (typeof key.value === "symbol") {
+          if (++merges === 1) continue;
+          throw badLine(
+            lineAt(key.range?.[0]),
+            "parsers disagree about a second << in one mapping",
+            "write <<: [*first, *second]",
+          );
+        }
         // Such a name is usually the rest of a value with a comma, so it may be a secret.
         if (map.flow === true && item.value === null)
           throw badLine(

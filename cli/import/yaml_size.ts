@@ -1,6 +1,6 @@
 /** Measures what the aliases and merge keys of a YAML document expand to, without expanding them. */
 import { isCollection, isMap, isPair, isScalar, isSeq, type Node, type Pair } from "yaml";
-import { checkAddedEntries, checkExpandedBytes, checkListBytes } from "./expanded_size.ts";
+import { type Budget, checkListBytes } from "./expanded_size.ts";
 
 interface Size {
   /** The keys that the node gives. A list is one key. */
@@ -16,12 +16,12 @@ interface Size {
 const nothing: Size = { keys: 0, values: 0, copies: 0, bytes: 0 };
 
 /** `targets` has the anchored node of each alias. An entry that overrides a merged entry counts too. Throws TOO_LARGE. */
-export function checkYamlSize(root: unknown, targets: ReadonlyMap<unknown, Node>): void {
+export function checkYamlSize(root: unknown, targets: ReadonlyMap<unknown, Node>, budget: Budget): void {
   if (targets.size === 0) return;
   const measure = new Measure(targets);
   const { keys, copies, bytes } = measure.sizeOf(root);
-  checkAddedEntries(Math.max(keys - measure.writtenEntries, copies));
-  checkExpandedBytes(bytes);
+  budget.spend("entries", Math.max(keys - measure.writtenEntries, copies));
+  budget.check("bytes", bytes);
 }
 
 class Measure {

@@ -46,7 +46,7 @@ const noBytes = new Uint8Array();
 
 function decoderOf(head: Uint8Array, name: string): Decode {
   const other = unsupportedFormatReason(head);
-  if (other !== null) throw new ProaError("USAGE", `Cannot read ${name}: ${other}`);
+  if (other !== null) return textOnly(new ProaError("USAGE", `Cannot read ${name}: ${other}`));
   const { encoding } = detectEncoding(head);
   if (encoding === "utf-8") return (bytes) => bytes ?? noBytes;
   const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
@@ -63,6 +63,19 @@ function decoderOf(head: Uint8Array, name: string): Decode {
         cause: error,
       });
     }
+  };
+}
+
+/** Text may begin like a binary format, as `REDIS0_URL` does, so a signature only explains bytes that are no text. */
+function textOnly(explanation: ProaError): Decode {
+  const decoder = new TextDecoder("utf-8", { fatal: true });
+  return (bytes) => {
+    try {
+      if (!decoder.decode(bytes ?? noBytes, { stream: bytes !== null }).includes("\0")) return bytes ?? noBytes;
+    } catch (error) {
+      if (!(error instanceof TypeError)) throw error;
+    }
+    throw explanation;
   };
 }
 

@@ -75,9 +75,9 @@ export const jobMutants: readonly Mutant[] = [
     { file: "src/lib/atomic_file.ts", find: "rollback.onFailure(() => fs.renameSync(temporary, path));", replace: "" },
   ),
   edge("piped INI is read as TOML", settings, {
-    file: "cli/import/toml_or_ini.ts",
-    find: "if (lines.length === 0) {",
-    replace: "if (true) {",
+    file: "cli/import/documents.ts",
+    find: "toml.pairs.every((pair) => ini.has(textOf(pair)))",
+    replace: "true",
   }),
   edge("exports and range deletes skip registered services", roundTrips, {
     file: "src/client/leases/protected_keys.ts",

@@ -14,7 +14,13 @@ const files = {
   "a.env": "db=url\n",
   "columns.csv": "name,setting\ndb/port,007\n",
   "nulls.yaml": "db:\ndb2:\ncache:\nhosts:\n",
-  "empty.yaml": "# nothing\n",
+  "empty.yaml": "\n",
+  "comment.yaml": "---\n# nothing\n",
+  "comment.csv": "# nothing\n",
+  "comment.json": "// nothing\n",
+  "same.json": "{}",
+  "items.properties": "o[0]=a\no[1]=*\ns[0].h=a\ns[1].h=b\nlog.level=1\n",
+  "half.yaml": `a: &a {${Array.from({ length: 520 }, (_, at) => `k${at}: 1`).join(", ")}}\nl: [${"{<<: *a},".repeat(520)}]`,
   "broken.yaml": "a: 1\npw: *s3cret\n",
 };
 
@@ -106,6 +112,40 @@ test("an empty, unreadable or invalid layer fails the apply, and the error names
     expect(await apply("defaults.yaml nulls.yaml --allow-empty-input")).toBe("no changes rev=1\n");
   }));
 
+test("a layer of {} or comments overrides nothing", () =>
+  withFiles(async ({ merge }) => {
+    for (const stdin of ["{}", "# a, key\n{}", "# nothing"])
+      expect(await merge("a.env comment.yaml comment.csv comment.json same.json -", stdin)).toBe("db=url");
+    expect(await merge("a.env - --from yaml", "null")).toContain("must be a mapping");
+  }));
+
+test("a later layer replaces a list of indexed items whole", () =>
+  withFiles(async ({ merge }) => {
+    const over = (text: string, from = "properties") => merge(`items.properties - --from ${from}`, text);
+    expect(await over("o[0]=c\ns[0].p=1\nlog=2")).toBe("log=2 log.level=1 o[0]=c s[0].p=1");
+    expect(await over("o: [c]\ns: null", "yaml")).toBe('log.level=1 o=["c"]');
+    expect(await over("o[1]=c")).toContain("app/o[1] of input 2 would not override app/o[0] of input 1");
+    expect(await over("log: {level: 2}", "yaml")).toContain(
+      "app/log/level of input 2 would not override app/log.level",
+    );
+  }));
+
+test("an override in another spelling is rejected, and other dotted names are kept", () =>
+  withFiles(async ({ merge }) => {
+    for (const name of ["db.host", "db.password", "db__port", "db:port", "hosts[0]", "hosts.1", "hosts[0].name"])
+      for (const value of ["x", "null"])
+        expect(await merge("defaults.yaml -", `"${name}": ${value}`)).toMatch(
+          /of input 2 would not override.*exit 2$/s,
+        );
+    expect(await merge("- tree", "db.host.name: x")).toContain("would not override");
+    expect(await merge("tree -", "db.user: x\na.b: 1\na: {b: 2}")).toBe("a.b=1 a/b=2 db.user=x db/host=db3");
+  }));
+
+test("the limits count all layers together", () =>
+  withFiles(async ({ apply }) => {
+    expect(await apply("half.yaml half.yaml")).toMatch(/half.yaml: .*more than 500000 additional entries/);
+  }));
+
 test("an input that is rejected alone is rejected as the first or last layer too", () =>
   withFiles(async ({ apply }) => {
     for (const [input, reason] of [
@@ -148,8 +188,7 @@ test("each note names its layer", () =>
       (await apply(`${words} --dry-run`, stdin)).split("to apply")[0];
     expect(await notes("prod.yaml a.env -", "hosts:\n  first: [yes]\n")).toMatch(
       new RegExp(
-        "^stdin: a list item .*: line 2\n" +
-          "proa: warning: a.env: a value replaces the mapping of an earlier input: app/db\n" +
+        "^proa: warning: a.env: a value replaces the mapping of an earlier input: app/db\n" +
           "proa: warning: stdin: a mapping replaces the value of an earlier input: app/hosts\n" +
           "prod.yaml: skipped 1 null values: cache\n$",
       ),

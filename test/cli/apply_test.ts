@@ -83,7 +83,7 @@ const inputs: Record<string, string | Uint8Array> = {
   "crlf.yaml": "\uFEFFdb:\r\n  port: 0080\r\n  hosts: [a, b]\r\n  user:\r\n",
   "utf16.env": Buffer.from("\uFEFFexport CITY='Köln'\nCITY=Bonn # later\n", "utf16le"),
   "a.toml": '[db]\nport = 5432\nname = "x"\n',
-  "a.ini": "[db]\nname = Order #5\n",
+  "a.ini": "[db]\nname = 'Order #5'\n",
   "a.properties": "a.b = 1\\\n  2\n",
   "sheet.csv": "Prices\n\nkey;value;if_absent\nseed;new;true\nfresh;007;true\n",
   "lock.jsonl":
@@ -112,7 +112,7 @@ test("each input gives the keys or the refusal of kv import", () =>
       expect(applied).toEqual(await outcomeOf("import", "--delete"));
       if (applied[1] !== undefined) refused.push(name);
     }
-    expect(refused).toEqual(["nested.json", "merge.yaml", "cut.json", "cut.jsonl", "long.env"]);
+    expect(refused).toEqual(["merge.yaml", "cut.json", "cut.jsonl", "long.env"]);
   }));
 
 test("an empty input or prefix is refused, also with --yes", () =>

@@ -1,104 +1,123 @@
-/** Input that programs read differently keeps its result and gets a note. Ordinary input gets none. */
+/** Input that has two readings is rejected with its cause. Ordinary input has neither errors nor notes. */
 import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readTextChunks } from "../../cli/input/text_chunks.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { importedFrom, messagesOf } from "./imported.ts";
 
-test("a note names the line of a .env value on which parsers disagree", async () => {
-  for (const [written, stored, note] of [
-    ['"red\\!fox"', "red\\!fox", "a backslash was kept"],
-    ["a\\nb", "a\\nb", "a backslash was kept"],
-    ["red\\$", "red\\$", "a backslash was kept"],
-    ["'a\\nb'", "a\\nb", "a backslash was kept"],
-    ['"a\\$b"', "a$b", "an escape was decoded"],
-    ['"${HOST}"', "${HOST}", "other programs expand it"],
-    ["1 C=2", "1 C=2", "a second NAME=VALUE"],
-    ["a#b", "a#b", "a # or ; was kept"],
-    ["Order #5", "Order", "a comment was removed"],
-    ['a"b"', 'a"b"', "quotes inside the value"],
-    ["`a`", "a", "backticks were read as quotes"],
-    ["a ", "a", "blanks around the value"],
-    [" a", "a", "blanks around the value"],
-  ] as const) {
-    const content = `A=1\nB=${written}\n`;
-    expect(await importedFrom(content, "env")).toEqual(["env", "A=1", `B=${stored}`]);
-    expect(await messagesOf(content, "env")).toEqual([expect.stringMatching(new RegExp(`${note}.*: line 2$`))]);
-  }
-  expect(await messagesOf("A=a#b\n".repeat(5000), "env")).toEqual([expect.stringMatching(/ 9, 10, …$/)]);
-});
-
-test("a note names the line of a value on which the parsers of other formats disagree", async () => {
-  for (const [file, content] of [
-    ...["yes", "0755", "1:30", "1_000", "0x1F"].map((item) => ["a.yaml", `a:\n  - ${item}`] as const),
-    ["a.yaml", "a: {<<: {x: 1},\n  <<: {x: 2}}"],
-    ["a.ini", "[a]\nb=x;y"],
-    ["a.ini", '[a]\nb="x"'],
-    ["a.ini", "[a]\nb=%(home)s/x"],
-    ["a.ini", "[DEFAULT]\nb=1\n[c]\nd=2"],
-    ["a.properties", "a=1\nb=C:\\dir"],
-    ["a.properties", "a=1\nb=x "],
-    ["a.csv", "key,value\na,x "],
-    ["a.tsv", "key\tvalue\na\tx\\ny"],
-    ["a.tsv", 'key\tvalue\na\t"x"'],
-  ] as const)
-    expect([content, await messagesOf(content, null, { file })]).toEqual([
-      content,
-      [expect.stringMatching(/: line 2$/)],
-    ]);
-});
-
-test("a note names another format that reads guessed input differently", async () => {
-  for (const [content, guess, rival] of [
-    ['name = "shop"\ndb.port = 5_432\n', "env", "toml"],
-    ['zones = ["a", "b"]\n', "env", "toml"],
-    ['app.title="Shop"\napp.host=db1\n', "env", "properties"],
-    ["host=a\nhost=b\n", "env", "ini"],
-    ["app.title: Order #5\n", "yaml", "properties"],
-    ['[a]\nb.c = "x"\n', "toml", "ini"],
-  ] as const) {
-    expect((await messagesOf(content)).join()).toContain(`read as ${guess}, but --from ${rival} gives`);
-    expect((await messagesOf(content, guess)).join()).not.toContain("--from");
+test("a .env value on which parsers disagree is rejected, and accepted in single quotes", async () => {
+  for (const [written, cause] of [
+    ['"red\\!fox"', "backslash"],
+    ["a\\nb", "backslash"],
+    ["red\\$fox", "backslash"],
+    ['"${HOST}"', "expand"],
+    ["pa$word", "expand"],
+    ["`a`", "expand"],
+    ["1 C=2", "second NAME=VALUE"],
+    ["Order #5", "comment"],
+    [" #fff", "comment"],
+    ["1 ; note", "comment"],
+  ]) {
+    expect(await importedFrom(`A=1\nB=${written}\n`, "env")).toMatch(new RegExp(`line 2: .*${cause}.*single quotes`));
+    expect(await importedFrom(`B='${written}'\n`, "env")).toEqual(["env", `B=${written}`]);
   }
 });
 
-test("ordinary input has no notes", async () => {
-  for (const content of [
-    '# c\nexport A=1 # c\nB="two words"\nC=\'p$w#\'\nD=\nE=http://h/?a=1&b=2\nF="a\\nb"\nG= # c\n',
-    'A="x"\nB="y"\n',
-    'name = "shop"\nport = 80\n',
-    "db.host=db1\ndb.port=80\n",
-    'a: "x" # c\nb: no\nmode: 0755\nv: 1.10\nl: [1, 1.10, true, x, "no", 8080:80]\nc: &c {x: 1}\nd: {<<: *c}\n',
-    '[db]\nhost = "x"\nzones = ["a", "b"]\n',
-    "[db]\nhost = x\n",
-    'key,value\na,"x, y "\n',
-    "key, value\na, 1\n",
-    '{"key":"a","value":"1"}',
+test("a line on which the parsers of other formats disagree is rejected", async () => {
+  for (const [file, content, cause] of [
+    ["a.yaml", "a: {<<: {x: 1},\n  <<: {x: 2}}", "second <<"],
+    ["a.ini", "[a]\nb=x ;y", "comment"],
+    ["a.ini", "b=1\nb=2", "repeats the name of line 1"],
+    ["a.ini", "home=/h\nb=%(home)s/x", "refers to another value"],
+    ["a.ini", '[a]\nb="logs\\temp"', "backslash"],
+    ["a.ini", "b =\n  c = 1", "may be a setting"],
+    ["a.ini", "b = x\n  skip-c", "may be a setting"],
+    ["a.properties", "a=1\nb=C:\\dir", "backslash"],
+    ["a.csv", "key,value\na,x ", "blanks"],
+    ["a.tsv", "key\tvalue\na\tx\\ny", "backslash"],
+    ["a.tsv", 'key\tvalue\na\t"x"', "quotes"],
   ])
-    expect([content, await messagesOf(content)]).toEqual([content, []]);
+    expect(await importedFrom(content, null, { file })).toMatch(new RegExp(`line 2: .*${cause}`));
 });
 
-test("a single JSON object with a setting named key is read as settings", async () => {
-  for (const file of ["-", "push.json"]) {
-    for (const settings of [
-      { app_id: "12", key: "abc", secret: "def" },
-      { key: "abc", flags: "-v", host: "h" },
-      { key: "abc", value: "1", host: "h", port: "80" },
-      { Key: "abc", Value: "1", Host: "h", Port: "80" },
-    ]) {
-      const expected = Object.entries(settings).map((entry) => entry.join("="));
-      expect(await importedFrom(JSON.stringify(settings), null, { file })).toEqual(["json", ...expected]);
-    }
+test("the name of an INI file decides its dialect", async () => {
+  expect(await importedFrom("e=a\ne=b", null, { file: "php.ini" })).toEqual(["ini", 'e=["a","b"]']);
+  expect(await importedFrom("b =\n  c = 1", null, { file: "setup.cfg" })).toEqual(["ini", "b=c = 1"]);
+});
+
+test("a pipe that two formats read differently needs --from, and a file with a name does not", async () => {
+  for (const [content, format] of [
+    ['name = "shop"\ndb.port = 5_432\n', "toml"],
+    ['NAME = "shop"\ndb.host = "db1"\n', "toml"],
+    ['app.title="Shop"\napp.host=db1\n', "properties"],
+    ["app.title: Order #5\n", "properties"],
+    ['[a]\nb.c = "x"\n', "ini"],
+    ['[a]\nb = "x\\ny"\n', "toml"],
+  ] as const) {
+    expect(await importedFrom(content)).toContain(`--from ${format}`);
+    expect((await importedFrom(content, format))[0]).toBe(format);
+    expect((await importedFrom(content, null, { file: `a.${format}` }))[0]).toBe(format);
   }
-  const record = '{"key":"a","value":"1"}';
-  expect(await importedFrom(record, null, { file: "a.json" })).toEqual(["proa", "a=1"]);
-  expect(await messagesOf(record, null, { file: "a.json" })).toEqual([expect.stringContaining("--from json")]);
+  expect(await importedFrom("A=1\n", null, { file: "a.json" })).toContain("not a JSON object");
+  expect(await importedFrom("a: 1\n", null, { file: "a.csv" })).toContain("no column");
+});
+
+test("ordinary input has its format and no notes, whatever its comments say", async () => {
+  for (const [format, content] of [
+    ["env", 'export A=1 # c\nB="two words"\nC=\'p$w#\'\nD=\nE=http://h/?a=1&b=2#c\nF="a\\nb\\$"\nG= # c\nH={"a":1}\n'],
+    ["toml", 'name = "shop"\nport = 80\nzones = ["a", "b"]\n'],
+    ["env", "db.host=db1\ndb.port=80\n"],
+    ["yaml", 'a: "x" # c, key\nb: no\nmode: 0755\nl: [1.10, yes, "no", 8080:80]\nc: &c {x: 1}\nd: {<<: *c}\n'],
+    ["toml", '[db]\nhost = "x"\nzones = ["a", "b"]\n'],
+    ["ini", "[db]\nhost = x\nformat = %(asctime)s\n"],
+    ["csv", 'key,value\na,"x, y "\n'],
+    ["csv", "key, value\na, 1\n"],
+  ])
+    for (const comment of ["", "# TLS certificate, key\n", "# a;key;value\n", "# [a]\n", "# A=1\n"]) {
+      const result = [(await importedFrom(comment + content))[0], await messagesOf(comment + content)];
+      expect([comment + content, ...result]).toEqual([comment + content, format, []]);
+    }
+});
+
+test("one object in a .json file is settings, unless it is exactly a record", async () => {
+  const read = (object: object, file = "a.json") => importedFrom(JSON.stringify(object), null, { file });
+  for (const settings of [
+    { key: "abc", flags: "-v" },
+    { key: "abc", flags: 1 },
+    { key: "abc", value: 1 },
+    { key: "abc", value: "1", version: "2" },
+    { key: "abc", vaule: "1" },
+    { Key: "abc", Value: "1" },
+    { format: "csv", version: 2 },
+    { apiVersion: "v1", kind: "Shop" },
+  ])
+    expect(await read(settings)).toEqual(["json", ...Object.entries(settings).map((entry) => entry.join("="))]);
+  expect(await read({ key: "a", value: "1", if_absent: true })).toEqual(["proa", "a=1"]);
+  expect(await read({ key: "a", value: "MQ==", flags: 0 })).toEqual(["consul", "a=1"]);
+  expect(await read({ kvs: [{ key: "a", value: "1" }], port: 1 })).toContain("--flatten");
+  expect(await read({ id: "1", key: "a", secret: "b" }, "-")).toEqual(["json", "id=1", "key=a", "secret=b"]);
 });
 
 test("a mistyped record is not read as settings", async () => {
   for (const [file, content] of [
-    ["a.json", '{"key":"a","vaule":"1"}'],
-    ["a.json", '{\n"key":"a","value":"1","tll":"5s"}'],
+    ["-", '{"key":"a","vaule":"1"}'],
+    ["-", '{"key":"a","flags":["b"]}'],
+    ["-", '{"key":"a","value":"1","tll":"5s"}'],
     ["a.json", '[{"key":"a","secret":"1"}]'],
     ["a.jsonl", '{"key":"a","secret":"1"}'],
-    ["-", '{"key":"a","secret":"1"}\n{"key":"b","value":"1"}'],
-  ] as const)
+    ["a.json", '{"key":"a","secret":"1"}\n{"key":"b","value":"1"}'],
+  ])
     expect(await importedFrom(content, null, { file })).toContain("line 1: there is no field");
 });
+
+test("the signature of a binary format only explains bytes that are no text", () =>
+  inTempDirectory(async (directory) => {
+    const read = async (content: string): Promise<string> => {
+      writeFileSync(join(directory, "input"), content, "latin1");
+      return Buffer.concat(await Array.fromAsync(readTextChunks(join(directory, "input")))).toString();
+    };
+    for (const text of ["REDIS0011=a\n", "BZh=1\n", "SQLite path: a\n", "%PDF-A=1\n"])
+      expect(await read(text)).toBe(text);
+    for (const dump of ["REDIS0011\xfa", "REDIS0011\0"]) await expect(read(dump)).rejects.toThrow("a Redis dump");
+  }));

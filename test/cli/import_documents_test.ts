@@ -15,7 +15,7 @@ test("JSON may have comments and trailing commas", async () => {
   const values = ["json", "url=http://a/*b*/", "rate=1.10"];
   for (const end of ["\n", "\r\n", "\r"]) {
     for (const chunkBytes of [1, 1000])
-      expect(await importedFrom(content.join(end), null, { chunkBytes })).toEqual([...values, 'db={"ports":[1,2]}']);
+      expect(await importedFrom(content.join(end), null, { chunkBytes })).toEqual([...values, "db/ports=[1,2]"]);
     expect(await importedFrom(content.join(end), null, { flatten: true })).toEqual([...values, "db/ports=[1,2]"]);
   }
   const records = '[ // all\n{"key":"a","value":"1",}, /* {"key":"b"}, */\n]';

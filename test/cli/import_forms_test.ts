@@ -56,7 +56,7 @@ test("a .env file is parsed with comments, quotes and multi-line values", async 
     "# made by hand",
     "export DB_URL=postgres://u:p@h/db?a=b#c  # the old one",
     "NAME = 'two  words' ",
-    'TEXT="a\\n\\"b\\" $HOME',
+    'TEXT="a\\n\\"b\\" \\$HOME',
     '  c" # goes on',
     "EMPTY=",
     "",

@@ -35,7 +35,7 @@ test("each link to a folder repeats the files of that folder", () =>
   }));
 
 for (const [levels, bytes, limit] of [
-  [30, 0, "500000 files"],
+  [30, 0, "500000 additional entries"],
   [12, 2 ** 20, "4294967296 bytes"],
 ] as const)
   test(`the links of a directory may add at most ${limit}`, () =>

@@ -52,7 +52,7 @@ describe("JSON wrapper formats", () => {
 });
 
 test("an ordinary JSON object is not mistaken for the output of another tool", async () => {
-  expect(await importedFrom('{"header":{"title":"x"}}')).toEqual(["json", 'header={"title":"x"}']);
+  expect(await importedFrom('{"header":{"title":"x"}}')).toEqual(["json", "header/title=x"]);
   expect(await importedFrom('{"flags":"abc","host":"x"}')).toEqual(["json", "flags=abc", "host=x"]);
 });
 
@@ -68,7 +68,7 @@ test("input that could be silently dropped or misread as a key is rejected", asy
     [`{"a":"1","a"${" ".repeat(30)}:"2"}`, 'the name "a" twice'],
     ['{"a":{"x":[{"y":1,"y":2}]}}', 'the name "y" twice'],
     ["key;value\na;1\n\nTotal;1\n", 'line 4: "Total" may be the sum of a column (remove the row'],
-    ['{"name":"a","value":"1"}\n{"name":"b","value":"2"}', "line 2: it has the same names as the object before it"],
+    ['{"name":"a","value":"1"}\n{"name":"b","value":"2"}', 'line 1: there is no field "name"'],
     ['{"Key":"a","Value":"1"}', "line 1: the fields key and value must be lowercase"],
     ['{"header":{"cluster_id":1,"revision":3},"succeeded":true}', "an etcdctl command other than get"],
     ['A="C:\\new"', "line 1: the value begins like a Windows path"],
@@ -79,7 +79,7 @@ test("input that could be silently dropped or misread as a key is rejected", asy
     expect([content, await importedFrom(content)]).toEqual([content, expect.stringContaining(reason) as string]);
   }
   expect(await importedFrom("key;value\nTotal;1\n", "csv")).toEqual(["csv", "Total=1"]);
-  expect(await importedFrom('{"a":{"x":1},"b":{"x":"a:\\"x\\":"}}')).toEqual([
+  expect(await importedFrom('{"a":{"x":1},"b":{"x":"a:\\"x\\":"}}', "json")).toEqual([
     "json",
     'a={"x":1}',
     'b={"x":"a:\\"x\\":"}',
@@ -106,9 +106,8 @@ test("a duplicate key starts a new batch and is reported", () => {
   expect(repeated.note).toContain("line 3 has the key of line 1, and 1 more keys are repeated");
 });
 
-test("the property names of concatenated JSON objects become keys", async () => {
-  expect(await importedFrom('{"a":"1"}{"b":"2"}\n{"a":"3","c":"4"}')).toEqual(["json", "a=1", "b=2", "a=3", "c=4"]);
-  expect(await importedFrom('{"a":"1"}\n{"key":"a","value":"2"}')).toEqual(["proa", "a=1", "a=2"]);
+test("the property names of concatenated JSON objects become keys only with --from json", async () => {
+  expect(await importedFrom('{"a":"1"}{"b":"2"}')).toContain("--from json");
   const lines = '{"name":"a"}\n{"name":"b"}';
   expect(await importedFrom(lines, "json")).toEqual(["json", "name=a", "name=b"]);
 });

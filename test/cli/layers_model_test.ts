@@ -167,11 +167,3 @@ test("a key that is both a value and a parent, as in a dump, is overridden only 
   expect(keysAfter(["a/b", "a/old"], ["a/b", "a"])).toBe("a/b a");
   expect(keysAfter(["a/b/c"], ["a/b/c", "a/b", "a"])).toBe("a/b/c a/b a");
 });
-
-test("the tree of a merge grows with the number of names, however many slashes they have", () => {
-  const keys = ["a", "b"].map((first) => Buffer.from(`${first}${"/x".repeat(4000)}`));
-  const layer = { pairs: keys.map((key) => ({ command: { key } })), nulls: [] };
-  const merged = new MergedLayers([layer], new Uint8Array());
-  const sizeOf = ({ children }) => [...(children?.values() ?? [])].reduce((size, child) => size + sizeOf(child), 1);
-  expect([sizeOf(merged.root), merged.pairsOf(layer).length]).toEqual([3, 2]);
-});

@@ -1,6 +1,7 @@
 /** Reads and merges the inputs of `proa kv apply`. If there are several, each error and note names its input. */
 import type { Context } from "../../context.ts";
 import { fitsFileName } from "../../import/detection.ts";
+import { Budget } from "../../import/expanded_size.ts";
 import type { Source } from "../../import/formats.ts";
 import { type Layer, MergedLayers } from "../../import/layers.ts";
 import { badLine, QuotingError, shortList } from "../../import/pair.ts";
@@ -14,7 +15,6 @@ import {
   openUnchecked,
   prefixBytes,
   readAll,
-  requireChosenNesting,
   type SourceRequest,
   underPrefix,
 } from "./import_source.ts";
@@ -58,9 +58,10 @@ export async function readInputs(request: InputRequest, context: Notes, spool: V
     throw usageError("kv apply", `--from ${from} applies to none of the inputs`, hint);
   }
   const layers: InputLayer[] = [];
+  const budget = new Budget();
   for (const file of files) {
     const label = isLayered ? `${file === "-" ? "stdin" : escapeText(file)}: ` : "";
-    const own = { ...request, file, label, isLayered, from: takesFrom(file) ? from : undefined };
+    const own = { ...request, file, label, isLayered, budget, from: takesFrom(file) ? from : undefined };
     const layer = await readLayer(own, context, spool).catch((error: unknown) => {
       throw labelled(error instanceof QuotingError && request.values ? error.quoting : error, label);
     });
@@ -80,7 +81,7 @@ export async function readInputs(request: InputRequest, context: Notes, spool: V
 /** Checks each deleted key against the input that has removed it. A blank value may be a placeholder for a later layer's value. */
 export function omissionRefusalOf(input: ApplyInput, deletions: Deletions): Refusal | null {
   for (const [layer, own] of deletionsByLayer(input, deletions)) {
-    const isUsed = (name: string): boolean => input.layers.length > 1 && input.merged.isPlaceholder(layer, name);
+    const isUsed = (name: string): boolean => input.merged.roleOfNull(layer, name) === "placeholder";
     const refusal = omissionRefusal(layer.source, own, { label: layer.label, isUsed });
     if (refusal !== null) return refusal;
   }
@@ -102,7 +103,7 @@ export function blankRefusalOf({ layers, merged }: ApplyInput, { changes }: Plan
 /** A null that has an effect on the merge is not skipped. */
 export function noteOmissions(input: ApplyInput, deletions: Deletions, context: Context): void {
   for (const [layer, own] of deletionsByLayer(input, deletions)) {
-    const isUsed = (name: string): boolean => input.layers.length > 1 && input.merged.isUsedNull(layer, name);
+    const isUsed = (name: string): boolean => input.merged.roleOfNull(layer, name) !== null;
     noteOmittedNames(layer.source, own, context, { label: layer.label, isUsed });
   }
 }
@@ -115,13 +116,21 @@ function deletionsByLayer({ layers, merged }: ApplyInput, { prefix, keys }: Dele
 }
 
 async function readLayer(
-  request: InputRequest & { readonly file: string; readonly label: string; readonly isLayered: boolean },
+  request: InputRequest & {
+    readonly file: string;
+    readonly label: string;
+    readonly isLayered: boolean;
+    readonly budget: Budget;
+  },
   { output }: Notes,
   spool: ValueSpool,
 ): Promise<InputLayer> {
   const { file, label, isLayered } = request;
   const note = (text: string): void => output.note(label + text);
-  const source = await openUnchecked({ ...request, splitsObjects: isLayered && request.from === undefined }, "apply");
+  // A failed decryption prints nothing, so no option accepts an empty layer.
+  const hint = "check the file or the command that produces it; a layer that overrides nothing is {} or a comment";
+  const ifEmpty = isLayered ? new ProaError("USAGE", "Cannot apply: this input is empty", { hint }) : undefined;
+  const source = await openUnchecked({ ...request, ifEmpty }, "apply");
   if (!isLayered) checkFormatOptions(request, [source.form], "apply");
   const prefixed = underPrefix(source, request, "apply");
   const { pairs } = await readAll(prefixed, { ...request, ifAbsent: false }, { output: { note } }, spool);
@@ -129,18 +138,12 @@ async function readLayer(
     const { line, reason } = source.partial;
     throw badLine(line, `an apply needs the complete input, but ${reason}`, "dump all keys with their values");
   }
-  requireChosenNesting(source, request, "apply");
   const expiring = pairs.find(({ command }) => command.ttlMs !== undefined);
   if (expiring !== undefined) {
     const reason = `${escapeBytes(expiring.command.key)} has a ttl, and an apply leaves keys with a lease alone`;
     throw usageError("kv apply", reason, ["write such keys with ", proa`kv import`]);
   }
   const nulls = (source.nulls ?? []).map((name) => relativeName(name, source.exportPrefix));
-  // A failed decryption prints nothing, so no option accepts an empty layer.
-  if (isLayered && pairs.length + nulls.length === 0) {
-    const hint = "check the file or the command that produces it; omit an input that overrides nothing";
-    throw new ProaError("USAGE", "Cannot apply: this input is empty", { hint });
-  }
   for (const text of source.notes ?? []) note(escapeText(text));
   return { file, label, source, pairs, nulls, nullTypes: source.nullTypes };
 }

@@ -31,7 +31,6 @@ import {
   openSource,
   prefixBytes,
   readAll,
-  requireChosenNesting,
   underPrefix,
 } from "./import_source.ts";
 import type { ImportWrites } from "./import_writes.ts";
@@ -69,8 +68,6 @@ export async function importFile(request: ImportRequest, writes: ImportWrites, c
   await importSource({ source, opened }, request, writes, context);
   if (opened.partial) context.output.note(`warning: line ${opened.partial.line}: ${opened.partial.reason}`);
   for (const note of opened.notes ?? []) context.output.note(escapeText(note));
-  if (opened.hasNested === true && request.from === undefined)
-    context.output.note("each nested object is one JSON value; --flatten makes a key of each nested value");
 }
 
 /** `source` has the keys as they are stored. `opened` is the same input as it was read. */
@@ -116,7 +113,6 @@ function requireComplete(opened: Source, { pairs }: ImportInput, request: Import
     const hint = "dump all keys with their values, or import without --delete";
     throw badLine(line, `--delete needs the complete input, but ${reason}`, hint);
   }
-  requireChosenNesting(opened, request, "import");
   if (pairs.every(isSkipped) && !request.allowEmptyInput) {
     const hint = "add --allow-empty-input if that is intended";
     throw usageError("kv import", "the input is empty, so --delete would delete the whole prefix", hint);

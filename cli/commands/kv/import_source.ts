@@ -5,13 +5,13 @@ import { directorySource } from "../../import/directory.ts";
 import type { ImportFormat, Source } from "../../import/formats.ts";
 import { badLine, type Pair } from "../../import/pair.ts";
 import { RepeatedKeys } from "../../import/repeated_keys.ts";
-import { emptyInputError, sourceOf, type SourceOptions } from "../../import/source.ts";
+import { sourceOf, type SourceOptions } from "../../import/source.ts";
 import { parseBound } from "../../input/key_encoding.ts";
 import { readTextChunks } from "../../input/text_chunks.ts";
 import { escapeText } from "../../output/escape.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
-import { underLeasePolicy } from "./import_leases.ts";
+import { isSkipped, underLeasePolicy } from "./import_leases.ts";
 import type { ValueSpool } from "./value_spool.ts";
 import { putOperation } from "../../../src/client/keys/operations.ts";
 import type { Operation } from "../../../src/client/operation.ts";
@@ -34,24 +34,26 @@ export interface Item extends Pair {
 
 /** Throws USAGE for an option that does not apply to the format. */
 export async function openSource(
-  request: SourceRequest & Pick<SourceOptions, "needsContent">,
+  request: SourceRequest & { readonly needsContent: boolean },
   verb: Verb,
 ): Promise<Source> {
-  const source = await openUnchecked(request, verb);
+  const hint = "check the file or the command that produces it; add --allow-empty-input if that is intended";
+  const ifEmpty = request.needsContent ? badLine(0, "the input is empty", hint) : undefined;
+  const source = await openUnchecked({ ...request, ifEmpty }, verb);
   checkFormatOptions(request, [source.form], verb);
   return source;
 }
 
 /** Ignores the options of other formats, so the caller must call {@link checkFormatOptions}. */
 export async function openUnchecked(
-  request: SourceRequest & Pick<SourceOptions, "splitsObjects" | "needsContent">,
+  request: SourceRequest & Pick<SourceOptions, "budget" | "ifEmpty">,
   verb: Verb,
 ): Promise<Source> {
   const { file = "-", from } = request;
   if (!isDirectory(file)) return sourceOf(readTextChunks(file), from ?? null, { ...request, file });
   if (from !== undefined) throw usageError(`kv ${verb}`, "--from does not apply to a directory");
-  const source = await directorySource(file);
-  if (request.needsContent === true && readdirSync(file).length === 0) throw emptyInputError();
+  const source = await directorySource(file, request.budget);
+  if (request.ifEmpty !== undefined && readdirSync(file).length === 0) throw request.ifEmpty;
   return source;
 }
 
@@ -109,13 +111,6 @@ export function prefixBytes(prefix: string, verb: Verb): Uint8Array {
   return parseBound({ text: prefix, encoding: "text", verb });
 }
 
-/** Before keys are deleted: the two readings of nested JSON give different keys. Call it after all pairs were read. */
-export function requireChosenNesting({ hasNested }: Source, { from }: SourceRequest, verb: Verb): void {
-  if (hasNested !== true || from !== undefined) return;
-  const hint = "--flatten makes a key of each nested value, --from json stores each object as one value";
-  throw usageError(`kv ${verb}`, "the JSON has nested objects", hint);
-}
-
 export function noteSkippedLines({ titleLines }: Source, { output }: Notes): void {
   if (titleLines > 0) output.note(`the header is line ${titleLines + 1}: nothing above it is imported`);
 }
@@ -123,7 +118,7 @@ export function noteSkippedLines({ titleLines }: Source, { output }: Notes): voi
 /** Reads and validates the whole input. */
 export async function readAll(
   source: Source,
-  request: PutRequest,
+  request: PutRequest & Pick<SourceOptions, "budget">,
   context: Notes,
   spool: ValueSpool,
 ): Promise<ImportInput> {
@@ -131,6 +126,7 @@ export async function readAll(
   const all: Pair[] = [];
   const repeated = new RepeatedKeys();
   for await (const pairs of source.pairs()) {
+    request.budget?.spend("keys", pairs.filter((pair) => !isSkipped(pair)).length);
     repeated.add(pairs);
     for (const pair of pairs) {
       itemOf(pair, request); // rejects what a node would reject

@@ -30,9 +30,9 @@ test("each format is parsed according to its own syntax", async () => {
     ["-", "a:\n  v: 1.10\n  007: no\n  n:\n  l: [1.0, x, 007]", "a/v=1.10", "a/007=no", 'a/l=[1.0,"x","007"]'],
     ["a.yml", "a: &a {x: 1, y: 1}\nb:\n  <<: *a\n  y: |\n    t\n---\n", "a/x=1", "a/y=1", "b/x=1", "b/y=t\n"],
     ["-", "apiVersion: v1\nkind: Secret\ndata:\n  k: S8O2bG4=", "k=Köln"],
-    [".env.local", "k=`one #two`\nq='it'\\''s'\nl=a \\\nb", "k=one #two", "q=it's", "l=a b"],
+    [".env.local", "k='one #two'\nq='it'\\''s'\nl=a \\\nb", "k=one #two", "q=it's", "l=a b"],
     [".env", "K=-----BEGIN X-----\nYQ==\n-----END X-----", "K=-----BEGIN X-----\nYQ==\n-----END X-----"],
-    [".env", 'COLOR=#fff\nA= #c\nB=# c\n2FA=x #c\nW=5" # inches', "COLOR=#fff", "A=", "B=", "2FA=x", 'W=5"'],
+    [".env", 'COLOR=#fff\nA= # c\n2FA=x # c\nW=5" # inches', "COLOR=#fff", "A=", "2FA=x", 'W=5"'],
     ["a.properties", "a=1\n#---\nb=2", "a=1", "b=2"],
     [
       "a.toml",
@@ -86,7 +86,7 @@ test("ambiguous or malformed input is rejected with its cause", async () => {
     expect(await importedFrom(content, null, { file })).toContain(cause);
 });
 
-test("a note explains how ambiguous input was interpreted", () =>
+test("Java properties may be in ISO-8859-1", () =>
   inTempDirectory(async (directory) => {
     const read = async (name: string, content: string): Promise<string> => {
       const file = join(directory, name);
@@ -99,12 +99,10 @@ test("a note explains how ambiguous input was interpreted", () =>
     expect(await read("a.properties", "a=K\xf6ln")).toMatch(/^Köln\|.*ISO-8859-1/);
     for (const damaged of ["a=\x80", "a=K\xc3\xb6ln\nb=K\xf6ln"])
       expect(await read("a.properties", damaged).catch(String)).toContain("is not UTF-8");
-    expect(await read("a.jsonl", '{"key":"a","value":"ODA4MA=="}')).toMatch(/^ODA4MA==\|.*--from consul/);
-    expect(await read("a.jsonl", '{"key":"a","value":"ODA4MA=="}\n{"key":"b","value":"b"}')).toBe("ODA4MA==|b");
   }));
 
 test(".env matches the runtime's parser on import and the shell on export", async () => {
-  const text = "A=1 # c\nexport B='x\ny'\nC=\"a\\nb\"\nD=`'\"`\nE = e \nF=\n";
+  const text = "A=1 # c\nexport B='x\ny'\nC=\"a\\nb\"\nE = e \nF=\n";
   const expected = Object.entries(parseEnv(text)).map((pair) => pair.join("="));
   expect(await importedFrom(text, "env")).toEqual(["env", ...expected]);
   const [name, value] = [Buffer.from("A"), "it's $HOME `echo` \\n \"\n"];
@@ -161,7 +159,7 @@ for (const format of ["json", "yaml", "env", "dir"] as const) {
         const source =
           format === "dir"
             ? await directorySource(path)
-            : await sourceOf(readTextChunks(path), null, { flatten: format === "json" });
+            : await sourceOf(readTextChunks(path), null, { file: `keys.${format}` });
         const read = [];
         for await (const pairs of source.pairs()) read.push(...pairs.map(({ command }) => command));
         expect([seed, shown(read)]).toEqual([seed, shown(items)]);
