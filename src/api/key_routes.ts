@@ -182,6 +182,13 @@ export const keyRoutes = {
     alternatives: { 200: "rangeHistory" },
     errors: [410, 503],
   },
+  "GET /v1/deployments": {
+    summary: "List the kept deployments and rollbacks of the prefixes in and around a prefix, newest first",
+    needs: "keys",
+    query: { prefix: bytes("the prefix; default: all keys"), consistency: levels },
+    response: "deploymentList",
+    errors: [503],
+  },
   "GET /v1/document": {
     summary: "Read the keys of a prefix as one typed JSON document, or wait for the next one",
     needs: "keys",

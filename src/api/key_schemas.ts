@@ -153,6 +153,25 @@ export const rangeHistory = z.object({
   skip: number.optional().describe("present if the page ends inside a revision"),
 });
 
+const deploymentRecord = {
+  ...bytes("prefix"),
+  revision: number,
+  time,
+  author: text.nullable().describe("the user who wrote it; null without users"),
+  message: annotation.message,
+};
+
+export const deploymentList = z.object({
+  deployments: z.array(
+    z.object({
+      ...deploymentRecord,
+      number: number.describe("counts the deployments of the prefix, from 1"),
+      status: z.enum(["current", "rolled_back", "superseded"]).describe("current for the deployment in effect"),
+    }),
+  ),
+  rollbacks: z.array(z.object({ ...deploymentRecord, restores: number.describe("the number of a deployment") })),
+});
+
 const watchAuthor = {
   author: text.optional().describe(`${authorText}; absent if none, and in the initial state`),
   ...annotation,

@@ -1,12 +1,14 @@
-/** `GET /v1/history`: the versions of a key, or the changes of a range, that can be read (docs/reference/http.md). */
+/** `GET /v1/history` and `GET /v1/deployments`: the past that can be read (docs/reference/http.md). */
 import type { Json, Query } from "../../../api/types.ts";
+import { deploymentJson, listDeployments, recordJson } from "../../../client/keys/deployments.ts";
 import { annotationJson, eventJson } from "../../../client/watch/event_json.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
-import { rangeOfKey } from "../../../lib/key_order.ts";
+import { prefixEnd, rangeOfKey } from "../../../lib/key_order.ts";
 import { jsonBytes } from "../../../lib/key_text.ts";
 import { timeText } from "../../../lib/moment.ts";
 import { listRevisions, listVersions, secondBefore } from "../../../service/keys/history.ts";
 import { timesOf } from "../../../service/keys/times.ts";
+import { listDeployedPrefixes } from "../../../service/keys/types.ts";
 import { LazyList } from "../../../service/slices.ts";
 import { type Change, type HistoryFilter, type KeyRange, type KeyState, noAuthor } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
@@ -30,6 +32,21 @@ export const historyHandlers = routeHandlers({
     const range = rangeOf(query, action);
     if (range === null) throw invalidRequest(action, "no key is given", "?key=K or ?prefix=P in the query");
     return largeJsonResponse(exchange, await rangePage(exchange, range, query));
+  },
+  async "GET /v1/deployments"(exchange, { query: { prefix = new Uint8Array(0), consistency = "linearizable" } }) {
+    const { prefixes = [] } =
+      (await listDeployedPrefixes(exchange, { start: prefix, end: prefixEnd(prefix), consistency })) ?? {};
+    const items = prefixes.reduce((count, { deployments }) => count + deployments.length, 0);
+    exchange.memory.add(costOf("result", { items }));
+    const rollbacks = prefixes.flatMap((one) =>
+      one.deployments.flatMap((record) =>
+        record.isRollback ? { ...jsonBytes("prefix", one.prefix), restores: record.number, ...recordJson(record) } : [],
+      ),
+    );
+    return largeJsonResponse(exchange, {
+      deployments: new LazyList(listDeployments(prefixes).values().map(deploymentJson)),
+      rollbacks: new LazyList(rollbacks.sort((a, b) => b.revision - a.revision).values()),
+    });
   },
 });
 
