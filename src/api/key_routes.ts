@@ -189,6 +189,13 @@ export const keyRoutes = {
     response: "deploymentList",
     errors: [503],
   },
+  "GET /v1/types": {
+    summary: "List the types that applies have recorded for a range of keys",
+    needs: "keys",
+    query: { ...range, revision: readParameters.revision, consistency: levels },
+    response: "typePage",
+    errors: [410, 503],
+  },
   "GET /v1/document": {
     summary: "Read the keys of a prefix as one typed JSON document, or wait for the next one",
     needs: "keys",

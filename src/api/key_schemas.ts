@@ -1,6 +1,7 @@
 /** The schemas of the routes for keys, transactions, leases and watches. Their handlers use faster parsers. */
 import { z } from "zod";
 import * as parts from "./schema_parts.ts";
+import { valueTypes } from "../lib/value_types.ts";
 import { errorBody } from "./responses.ts";
 import { batchFields, comparisonFields, type Fields, shapeOf, txnFields } from "./operation_fields.ts";
 
@@ -81,10 +82,34 @@ export const batchResults = z.object({
   ),
 });
 
+const typeRecord = {
+  ...bytes("key"),
+  type: z.enum(valueTypes).describe("text is no type, and a null has no key"),
+  slashes: z
+    .array(number)
+    .optional()
+    .describe("the slashes of the key that belong to a name, counted from its end, from 0"),
+  numbers: z
+    .array(number)
+    .optional()
+    .describe("the strings in the JSON of the value that spell a number, counted from 0"),
+};
+
+export const typePage = z.object({
+  revision: number,
+  types: z.array(z.object(typeRecord)),
+  more: z.boolean(),
+  next: text.optional().describe("the percent-encoded start of the page that follows"),
+});
+
 export const txn = z.strictObject({
   compare: z.array(z.strictObject(shapeOf(comparisonFields, parts))).optional(),
   then: z.array(operations(txnFields)).optional(),
   else: z.array(operations(txnFields)).optional(),
+  types: z
+    .array(z.strictObject(typeRecord))
+    .optional()
+    .describe("the types to record if the then branch changes a key"),
 });
 
 export const txnResult = z.object({

@@ -67,6 +67,7 @@ const keySamples = {
   "DELETE /v1/leases/{id}": change({ path: `/v1/leases/${secretLease}` }),
   "GET /v1/history": reads("/v1/history?key=secret/key"),
   "GET /v1/deployments": reads("/v1/deployments?prefix=secret/"),
+  "GET /v1/types": reads("/v1/types?prefix=secret/"),
   "GET /v1/document": reads("/v1/document?prefix=secret/"),
   "GET /v1/watch": [
     root({ path: "/v1/watch?prefix=secret/&initial=true" }),

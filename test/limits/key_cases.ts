@@ -139,6 +139,7 @@ export const keyCases: Table = {
     { onePass: "page", request: (_, share) => ({ query: `key=kh&limit=${share * sizes.versions}` }) },
   ],
   "GET /v1/deployments": [{ request: () => ({}) }],
+  "GET /v1/types": [{ request: () => ({}) }],
   "GET /v1/document": [{ request: () => ({ query: "prefix=k/" }) }],
   "GET /v1/watch": [
     {

@@ -36,6 +36,7 @@ const samples: Readonly<Record<string, { readonly path?: string; readonly body?:
   "POST /v1/leases/{id}/keep-alive": { path: "/v1/leases/7/keep-alive" },
   "GET /v1/history": { path: "/v1/history?key=app/a" },
   "GET /v1/deployments": { path: "/v1/deployments?prefix=app/" },
+  "GET /v1/types": { path: "/v1/types?prefix=app/" },
   "GET /v1/document": { path: "/v1/document?prefix=app/" },
   "GET /v1/watch": { path: "/v1/watch?prefix=app/" },
   "GET /v1/users/{name}": { path: "/v1/users/writer" },

@@ -24,6 +24,7 @@ const restCalls: readonly (readonly [call: string, body?: unknown])[] = [
   ["GET /v1/kv/a"],
   ["GET /v1/history?key=a"],
   ["GET /v1/deployments"],
+  ["GET /v1/types"],
   ["GET /v1/document"],
   ["GET /v1/document?prefix=app/"],
   ["DELETE /v1/kv/a"],

@@ -1,20 +1,21 @@
-/** `GET /v1/history` and `GET /v1/deployments`: the past that can be read (docs/reference/http.md). */
+/** `GET /v1/history`, `GET /v1/deployments` and `GET /v1/types`: the past, and the records of applies (docs/reference/http.md). */
 import type { Json, Query } from "../../../api/types.ts";
 import { deploymentJson, listDeployments, recordJson } from "../../../client/keys/deployments.ts";
 import { annotationJson, eventJson } from "../../../client/watch/event_json.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
 import { prefixEnd, rangeOfKey } from "../../../lib/key_order.ts";
-import { jsonBytes } from "../../../lib/key_text.ts";
+import { jsonBytes, percentEncode } from "../../../lib/key_text.ts";
 import { timeText } from "../../../lib/moment.ts";
 import { listRevisions, listVersions, secondBefore } from "../../../service/keys/history.ts";
 import { timesOf } from "../../../service/keys/times.ts";
-import { listDeployedPrefixes } from "../../../service/keys/types.ts";
+import { listDeployedPrefixes, listTypes } from "../../../service/keys/types.ts";
 import { LazyList } from "../../../service/slices.ts";
 import { type Change, type HistoryFilter, type KeyRange, type KeyState, noAuthor } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import { largeJsonResponse } from "../request/responses.ts";
 import { momentOfParameter, resolveAt } from "./at_parameter.ts";
+import { typeRecordJson } from "./txn_json.ts";
 import { rangeOf } from "./kv_routes.ts";
 import { costOf } from "../../../lib/memory/mod.ts";
 
@@ -32,6 +33,19 @@ export const historyHandlers = routeHandlers({
     const range = rangeOf(query, action);
     if (range === null) throw invalidRequest(action, "no key is given", "?key=K or ?prefix=P in the query");
     return largeJsonResponse(exchange, await rangePage(exchange, range, query));
+  },
+  async "GET /v1/types"(exchange, { query }) {
+    const { revision = null, consistency = "linearizable" } = query;
+    const range = rangeOf(query, "read the types") ?? { start: new Uint8Array(0), end: null };
+    const page = await listTypes(exchange, { ...range, revision, since: null, consistency });
+    const { entries = [], next = null } = page ?? {};
+    exchange.memory.add(costOf("result", { items: entries.length }));
+    return largeJsonResponse(exchange, {
+      revision: revision ?? page?.revision ?? 0,
+      types: new LazyList(entries.values().map(typeRecordJson)),
+      more: next !== null,
+      ...(next !== null && { next: percentEncode(next) }),
+    });
   },
   async "GET /v1/deployments"(exchange, { query: { prefix = new Uint8Array(0), consistency = "linearizable" } }) {
     const { prefixes = [] } =

@@ -3,22 +3,30 @@ import { assert } from "../../../lib/assert.ts";
 import { ByteReader } from "../../../lib/byte_reader.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { isRecord } from "../../../lib/json.ts";
+import { jsonBytes } from "../../../lib/key_text.ts";
+import { valueTypes } from "../../../lib/value_types.ts";
 import {
   CommandCursor,
   type Comparison,
   decodeQuery,
+  keyBytesMax,
   type KeyRange,
   readGetResponse,
   readEncodedRange,
   readTxnResult,
+  throwIfInvalid,
   type Txn,
   type TxnOperationResult,
+  type TypeChange,
+  typeChangesMax,
+  validateKeyLength,
   writeDelete,
   writeDeleteRange,
   writeGet,
   writePut,
   writeRange,
   writeTxnQuery,
+  writeTypeChanges,
 } from "../../../wire/mod.ts";
 import { type LazyPage, rangePage } from "./kv_json.ts";
 import {
@@ -42,13 +50,47 @@ const comparisonNames = namesOf(comparisonFields);
 /** The transaction that the body of a request describes. Throws INVALID_REQUEST. */
 export function txnOfJson(body: unknown): Txn {
   if (!isRecord(body)) throw invalid("the body is not a JSON object");
-  const unknown = Object.keys(body).find((name) => !["compare", "then", "else"].includes(name));
+  const unknown = Object.keys(body).find((name) => !["compare", "then", "else", "types"].includes(name));
   if (unknown !== undefined) throw invalid(`there is no field ${JSON.stringify(unknown)}`);
   const compare = listOf(body, "compare");
   const then = listOf(body, "then");
   const otherwise = listOf(body, "else");
   if (then.length + otherwise.length === 0) throw invalid("it holds no operation");
-  return { compare: compare.map(comparisonOf), then: branchOf(then), else: branchOf(otherwise) };
+  const types = listOf(body, "types");
+  if (types.length > typeChangesMax) throw invalid(`it has more than ${typeChangesMax} types`);
+  const branches = { then: branchOf(then, types.map(typeChangeOf)), else: branchOf(otherwise, []) };
+  return { compare: compare.map(comparisonOf), ...branches };
+}
+
+/** The inverse of {@link typeRecordJson}. */
+function typeChangeOf(json: JsonObject): TypeChange {
+  const { key } = txnFields.get;
+  const unknown = Object.keys(json).find((name) => ![...key.names, "type", "slashes", "numbers"].includes(name));
+  if (unknown !== undefined) throw invalid(`a type has no field ${JSON.stringify(unknown)}`);
+  const type = valueTypes.find((name) => name === json["type"]);
+  if (type === undefined) throw invalid(`a type is none of ${valueTypes.join(", ")}`);
+  const [slashes, numbers] = [positionsOf(json, "slashes", keyBytesMax), positionsOf(json, "numbers", 2 ** 32)];
+  const name = key.required(json);
+  throwIfInvalid(validateKeyLength("record the type", name.length));
+  return { key: name, type: type === "text" && slashes.length === 0 ? null : { type, slashes, numbers } };
+}
+
+function positionsOf(json: JsonObject, name: string, end: number): readonly number[] {
+  const list: unknown = json[name] ?? [];
+  const follows = (position: number, at: number, all: readonly number[]): boolean =>
+    Number.isInteger(position) && position > (all[at - 1] ?? -1) && position < end;
+  if (Array.isArray(list) && list.every(follows)) return list as number[];
+  throw invalid(`${name} is not a list of ascending positions`);
+}
+
+export function typeRecordJson({ key, type: record }: TypeChange): Json<"typePage">["types"][number] {
+  const { type = "text", slashes = [], numbers = [] } = record ?? {};
+  return {
+    ...jsonBytes("key", key),
+    type,
+    ...(slashes.length > 0 && { slashes: [...slashes] }),
+    ...(numbers.length > 0 && { numbers: [...numbers] }),
+  };
 }
 
 function listOf(body: JsonObject, name: string): readonly JsonObject[] {
@@ -93,9 +135,10 @@ function comparedOf(key: Uint8Array | null, range: KeyRange | null): Pick<Compar
   throw invalid("a comparison needs a key, or a prefix, or a start");
 }
 
-function branchOf(operations: readonly JsonObject[]): Uint8Array {
+function branchOf(operations: readonly JsonObject[], types: readonly TypeChange[]): Uint8Array {
   const writer = new ByteWriter();
   for (const json of operations) encoders[readOp(json)](writer, json);
+  if (types.length > 0) writeTypeChanges(writer, types);
   return writer.take();
 }
 
@@ -143,6 +186,7 @@ export function txnResultJson(
   const results: OperationJson[] = [];
   for (const result of operations) {
     assert(cursor.next(), "results and operations differ in number");
+    if (cursor.kind === "types") break;
     results.push(operationJson(cursor, result));
   }
   return { succeeded, revision, results };

@@ -29,7 +29,10 @@ import {
 import { type RouteArguments, keyFields, keyParameters, routeCall } from "./http.ts";
 
 export const keyRouteCalls: Readonly<
-  Record<Exclude<keyof typeof keyRoutes, "GET /v1/watch" | "GET /v1/document" | "GET /v1/deployments">, CallDraw>
+  Record<
+    Exclude<keyof typeof keyRoutes, "GET /v1/watch" | "GET /v1/document" | "GET /v1/deployments" | "GET /v1/types">,
+    CallDraw
+  >
 > = {
   "GET /v1/kv/{key}": (draw) => getKey(draw, "path"),
   "PUT /v1/kv/{key}": (draw) => writeKey(draw, "path", draw.put()),

@@ -195,6 +195,7 @@ async function askKeys(ask: Ask): Promise<void> {
   await ask("GET /v1/history?key=a");
   await ask("GET /v1/history?key=%ff");
   await ask("GET /v1/deployments");
+  await ask("GET /v1/types");
   await ask("PUT /v1/kv/doc/a", { body: "1" });
   const documentStatus = async (query: string, headers = {}) =>
     (await ask(`GET /v1/document?${query}`, { headers })).status;
