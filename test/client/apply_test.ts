@@ -172,6 +172,7 @@ test("an apply with the revision of its plan reports each kind of change since, 
     const codeAt = async (ifRevision: number) =>
       (await rejection(client.apply("app/", { a: "" }, { ifRevision }))).code;
     expect(await codeAt(8)).toBe("FUTURE_REVISION");
+    await client.admin.changeSettings({ history_deployments: 0 });
     await client.admin.compact(7);
     expect(await codeAt(revision)).toBe("COMPACTED");
     expect(await client.apply("app/", { put: "2" }, { ifRevision: 7 })).toMatchObject({ ok: true, revision: 8 });
@@ -292,6 +293,7 @@ test("the request id of an unknown outcome reports the first result, and does no
     await until(async () => (await client.revision()) === revision + 2);
     await client.apply("app/", { later: "3" });
     expect(await client.apply("app/", { a: "2" }, { requestId: again })).toMatchObject({ revision: revision + 2 });
+    await client.admin.changeSettings({ history_deployments: 0 });
     await client.admin.compact(revision + 3);
     const unlisted = await client.apply("app/", { a: "2" }, { requestId: again });
     expect(unlisted).toMatchObject({ ok: true, revision: revision + 2, changed: [] });

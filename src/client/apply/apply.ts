@@ -19,7 +19,7 @@ import { asDeployment, runAnnotated } from "../annotations.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
 import { txnOperation } from "../keys/txn.ts";
-import { readDeployments } from "../keys/types.ts";
+import { keepsDeployments, readDeployments } from "../keys/types.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { followingId } from "../repeats.ts";
 import { backoffMs } from "../retry.ts";
@@ -167,7 +167,9 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
       needsAdoptable ? adoptableIn(store, { revision: until, unchanged }, options) : [],
       deploymentsOf(store, request, options),
     ]);
-    const state = { plan, unchanged, undeployed, current: deployments[0]?.number ?? null };
+    const current = deployments[0]?.number ?? null;
+    const isFirst = current === null && plan.changes.length === 0 && (await keepsDeployments(store, options));
+    const state = { plan, unchanged, undeployed, current, isFirst };
     const preparedFor = (scope: RecordScope): Prepared => {
       const additions = additionsOf(request, state, scope);
       const txn = transactionOf(plan, additions);
@@ -198,6 +200,8 @@ interface PrefixState {
   readonly undeployed: readonly PlannedKey[];
   /** The number of the deployment in effect. */
   readonly current: number | null;
+  /** Whether an apply without changes would be the first deployment of the prefix. */
+  readonly isFirst: boolean;
 }
 
 function additionsOf(request: ApplyRequest, state: PrefixState, scope: RecordScope): Additions {
@@ -215,7 +219,7 @@ function additionsOf(request: ApplyRequest, state: PrefixState, scope: RecordSco
   const spared = new Set(noAdopt ? undeployed : []);
   const unchanged = state.unchanged.filter((planned) => !spared.has(planned));
   const carriers = neighboursOf(plan.nullChanges, { written, unchanged });
-  const isNew = records.length > 0;
+  const isNew = records.length > 0 || (deployment !== null && state.isFirst);
   const needsRevision =
     plan.nullChanges.length > 0 || (restores ?? state.current) !== state.current || (isNew && !noAdopt);
   const isEmpty = written.length + carriers.length === 0;

@@ -6,10 +6,12 @@ import {
   type KeyRange,
   keyText,
   readDeploymentsResponse,
+  readSettingsResponse,
   readTypesResponse,
   type TypesQuery,
   typesPageLimits,
   writeDeploymentsQuery,
+  writeSettingsQuery,
   writeTypesQuery,
 } from "../../wire/mod.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
@@ -24,11 +26,11 @@ export interface RecordedTypes {
 
 export type RecordOptions = CallOptions & { readonly consistency?: Consistency | undefined };
 
-/** The types at `revision`. `since` is an earlier revision whose types the caller has. Rejects with COMPACTED, as a listing does. */
+/** The types at `revision`, or for null the current ones. `since` is an earlier revision whose types the caller has. Rejects with COMPACTED, as a listing does. */
 export async function readTypes(
   runner: OperationRunner,
   range: KeyRange,
-  { revision, since = null }: { readonly revision: number; readonly since?: number | null },
+  { revision, since = null }: { readonly revision: number | null; readonly since?: number | null },
   { consistency = "linearizable", ...options }: RecordOptions = {},
 ): Promise<RecordedTypes> {
   const types = new Map<string, KeyType>();
@@ -41,7 +43,7 @@ export async function readTypes(
       since: start === range.start ? since : null,
     };
     const page = await runner.run(typesOperation(query, consistency), options).catch(nullIfUnknownQuery);
-    if (page === null) return { types, validUntil: revision };
+    if (page === null) return { types, validUntil: revision ?? 0 };
     if (page.isUnchanged) return { types: null, validUntil: page.validUntil };
     for (const [key, type] of page.entries) if (type !== null) types.set(key, type);
     validUntil = Math.min(validUntil, page.validUntil);
@@ -88,6 +90,19 @@ export async function readDeployments(
       readDeploymentsResponse(reader).prefixes.map((one) => ({ ...one, prefix: Uint8Array.from(one.prefix) })),
   };
   return (await runner.run(operation, options).catch(nullIfUnknownQuery)) ?? [];
+}
+
+/** False if the setting `history_deployments` is 0. */
+export async function keepsDeployments(runner: OperationRunner, options: CallOptions): Promise<boolean> {
+  const operation: Operation<boolean> = {
+    kind: "read",
+    consistency: "linearizable",
+    operationName: "read the settings",
+    bytes: 256,
+    encode: writeSettingsQuery,
+    decode: (reader) => readSettingsResponse(reader).history_deployments > 0,
+  };
+  return runner.run(operation, options);
 }
 
 /** Compatibility (0.7.0): its nodes reject both queries, which are valid, and a cluster with such a node has recorded nothing. */
