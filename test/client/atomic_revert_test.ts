@@ -1,7 +1,8 @@
 /** A revert that is all or nothing, also while other clients write. */
 import { expect, test } from "bun:test";
 import type { Client } from "../../src/client/client.ts";
-import { differences, planAtomicRevert, revertAtomically, type RevertStore } from "../../src/client/keys/revert.ts";
+import { differences } from "../../src/client/keys/differences.ts";
+import { planAtomicRevert, revertAtomically, type RevertStore } from "../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";

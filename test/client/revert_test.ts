@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { type UndoClient, undoRevision } from "../../src/client/apply/undo.ts";
 import type { Client } from "../../src/client/client.ts";
 import { HistoryPin } from "../../src/client/history_pin.ts";
-import { differences, revert, revertInBatches, type RevertStore } from "../../src/client/keys/revert.ts";
+import { differences } from "../../src/client/keys/differences.ts";
+import { revert, revertInBatches, type RevertStore } from "../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
@@ -139,7 +140,7 @@ test("an undo that is aborted between its revisions has an unknown outcome", () 
     const { revision } = await client.deleteRange({});
     const aborting = new AbortController();
     const interrupted: UndoClient = {
-      ...Object.fromEntries(["checkOptions", "scan"].map((name) => [name, client[name].bind(client)])),
+      ...Object.fromEntries(["checkOptions", "scan", "run"].map((name) => [name, client[name].bind(client)])),
       put: (...args) => client.put(...args).finally(() => aborting.abort()),
     };
     const error = await rejection(

@@ -9,11 +9,12 @@ import { jsonBytes } from "../../../src/lib/key_text.ts";
 
 /** Names each hotfix that the plan takes back. JSON has the fields of {@link hotfixesJson} instead. */
 export function reportHotfixes(reviewed: ReviewedPlan, dryRun: boolean, context: Context): void {
-  const { hotfixes, adopted, unadoptedCount = 0 } = reviewed;
+  const { hotfixes, adopted, unadoptedCount = 0, unrecordedCount = 0 } = reviewed;
   if (context.output.mode !== "table") return;
   for (const hotfix of hotfixes ?? []) err(`hotfix: ${escapeBytes(hotfix.key)} ${writeText(hotfix)}\n`);
   if (unadoptedCount > 0)
     context.output.note(`${unadoptedCount} unchanged keys count as hotfixes until the apply is repeated`);
+  if (unrecordedCount > 0) context.output.note(`${unrecordedCount} keys have no type until the apply is repeated`);
   if (adopted.length === 0) return;
   const keys = shortList(adopted.map(({ key }) => escapeBytes(key)));
   context.output.note(

@@ -40,7 +40,8 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
   const { revision, deployment, plan, input } = applied;
   const { prefix, dryRun, values } = shown;
   const { output } = context;
-  const count = (fate: KeyFate): number => plan.keys.filter((key) => key.fate === fate).length;
+  const count = (fate: KeyFate): number =>
+    [...plan.keys, ...plan.nullChanges].filter((key) => key.fate === fate).length;
   const counts = { added: count("added"), changed: count("changed"), deleted: count("deleted") };
   const unchanged = count("unchanged");
   const hasWritten = !dryRun && differenceCount(plan) > 0;
@@ -102,13 +103,17 @@ export async function* changesOf(
   { plan, client }: Pick<Applied, "plan" | "client">,
   hasValues: boolean,
 ): AsyncGenerator<readonly Change[], void, void> {
-  for (let start = 0; start < plan.changes.length; start += concurrentGetsMax) {
-    const part = plan.changes.slice(start, start + concurrentGetsMax);
+  const types = new Map(plan.records.map(({ key, stored, type }) => [keyText(key), { before: stored, after: type }]));
+  const nulls = plan.nullChanges.map(({ key }) => ({ key, modRevision: 0, put: null }));
+  const changes = [...plan.changes, ...nulls].sort((a, b) => Buffer.compare(a.key, b.key));
+  for (let start = 0; start < changes.length; start += concurrentGetsMax) {
+    const part = changes.slice(start, start + concurrentGetsMax);
     const old = hasValues ? await Promise.all(part.map(({ key }) => client.get(key, { revision: plan.revision }))) : [];
-    yield part.map(({ key, fate, put }, at) => ({
+    yield part.map(({ key, modRevision, put }, at) => ({
       key,
-      before: fate === "added" ? null : { value: old[at]?.value ?? noValue },
+      before: modRevision === 0 ? null : { value: old[at]?.value ?? noValue },
       after: put,
+      types: types.get(keyText(key)),
     }));
   }
 }

@@ -2,13 +2,17 @@
 import { structuredPatch } from "diff";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { jsonLine, out, type Output } from "../../output/output.ts";
+import type { TypeDifference } from "../../../src/client/keys/type_differences.ts";
 import { jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
+import { sameKeyType } from "../../../src/lib/value_types.ts";
 
-/** `before` is null for an added key, `after` for a deleted key. */
+/** `before` is null for an added key, `after` for a deleted key. Both are null for a null of a configuration. */
 export interface Change {
   readonly key: Uint8Array;
   readonly before: Version | null;
   readonly after: Version | null;
+  /** The recorded types, if they differ. */
+  readonly types?: Pick<TypeDifference, "before" | "after"> | undefined;
 }
 
 interface Version {
@@ -46,7 +50,9 @@ export function changeJson(change: Change, { keysOnly }: { readonly keysOnly: bo
   const values = keysOnly
     ? {}
     : { ...(before && jsonBytes("before", before.value)), ...(after && jsonBytes("after", after.value)) };
-  return { type: typeOf(change), ...jsonBytes("key", key), ...values };
+  const types = typeChangeOf(change);
+  const names = types && { before_type: types.before, after_type: types.after };
+  return { type: typeOf(change), ...jsonBytes("key", key), ...values, ...names };
 }
 
 /** A line for the key, and the lines of its values that differ. */
@@ -57,15 +63,41 @@ export function changeText(
   const lines = (keysOnly ? [] : valueLines(change)).map(
     (line) => `    ${output.paint(line.startsWith("+") ? "green" : line.startsWith("-") ? "red" : "dim", line)}\n`,
   );
-  return `${output.paint("bold", `${signs[typeOf(change)]} ${escapeBytes(change.key)}`)}\n${lines.join("")}`;
+  const heading = output.paint("bold", `${signs[typeOf(change)]} ${escapeBytes(change.key)}`);
+  return `${heading}${typeChangeText(change)}\n${lines.join("")}`;
 }
 
-function typeOf({ before, after }: Change): keyof typeof signs {
-  return before === null ? "added" : after === null ? "deleted" : "changed";
+function typeOf({ before, after, types }: Change): keyof typeof signs {
+  if (before !== null) return after === null ? "deleted" : "changed";
+  return after === null && types?.after?.type !== "null" ? "deleted" : "added";
 }
 
-function valueLines({ before, after }: Change): readonly string[] {
-  if (before?.lease !== undefined && after?.lease !== undefined && Buffer.compare(before.value, after.value) === 0)
+/** Null unless a null takes part, or a stored key changes or loses its type. A side without a key or a null has no name. */
+function typeChangeOf({
+  before,
+  after,
+  types,
+}: Change): Readonly<Record<"before" | "after", string | undefined>> | null {
+  if (types === undefined || sameKeyType(types.before, types.after)) return null;
+  const nameOf = (version: Version | null, type = "text"): string | undefined =>
+    version === null ? (type === "null" ? type : undefined) : type === "null" ? "text" : type;
+  const names = { before: nameOf(before, types.before?.type), after: nameOf(after, types.after?.type) };
+  const isRetyped = before !== null && after !== null && types.before !== null && types.before.type !== "null";
+  return isRetyped || names.before === "null" || names.after === "null" ? names : null;
+}
+
+function typeChangeText(change: Change): string {
+  const { before, after } = typeChangeOf(change) ?? {};
+  if (before === undefined || after === undefined) return (before ?? after) === undefined ? "" : " (null)";
+  if (before !== after) return ` (${before} -> ${after})`;
+  const isRenested = String(change.types?.before?.slashes) !== String(change.types?.after?.slashes);
+  return isRenested ? " (other nesting)" : "";
+}
+
+function valueLines({ before, after, types }: Change): readonly string[] {
+  const hasSameValue = before !== null && after !== null && Buffer.compare(before.value, after.value) === 0;
+  if (hasSameValue && types !== undefined && before.lease === after.lease) return [];
+  if (before?.lease !== undefined && after?.lease !== undefined && hasSameValue)
     return before.lease === after.lease
       ? ["(the same value)"]
       : [`-(lease: ${before.lease || "none"})`, `+(lease: ${after.lease || "none"})`];

@@ -19,8 +19,8 @@ import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import type { RequestOf } from "../index.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
+import { differences } from "../../../src/client/keys/differences.ts";
 import {
-  differences,
   type ExpectedResult,
   expectedResults,
   fitsOneRevision,
@@ -179,7 +179,8 @@ async function printPlan(
       size.keys++;
       size.bytes += revertBytesOf(key, valueBytes ?? 0);
       size.eventBytes += eventBytesOf(key, valueBytes);
-      yield { key, before: change.after, after: change.before };
+      const types = change.types && { before: change.types.after, after: change.types.before };
+      yield { key, before: change.after, after: change.before, types };
     }
   }
   const fields = { dry_run: true, ...span, skipped: listed };

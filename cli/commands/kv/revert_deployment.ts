@@ -19,7 +19,7 @@ import type { Refusal } from "../../../src/client/apply/refusals.ts";
 import { type ChosenDeployment, chooseDeployment, restoreDeployment } from "../../../src/client/apply/rollback.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { numberAt, numbered } from "../../../src/client/keys/deployments.ts";
-import { differences } from "../../../src/client/keys/revert.ts";
+import { differences } from "../../../src/client/keys/differences.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";

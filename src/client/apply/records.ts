@@ -9,6 +9,7 @@ import type { KeyDecision } from "./planner.ts";
 
 /** A record that differs from the stored one. */
 export interface PlannedRecord extends TypeChange {
+  readonly stored: KeyType | null;
   /** False if the configuration is the same without it: the first record of a stored key, or the removal of an unused one. */
   readonly isRequired: boolean;
 }
@@ -51,7 +52,7 @@ export class RecordPlanner {
     // A key that exists hides the record of a null.
     const hasType = stored !== null && stored.type !== "null";
     const isRequired = fate === "added" || (fate === "deleted" ? wanted !== null : hasType);
-    this.records.push({ key, type: wanted, isRequired });
+    this.records.push({ key, type: wanted, stored, isRequired });
     return fate === "unchanged" && hasType ? stored : null;
   }
 
@@ -64,7 +65,7 @@ export class RecordPlanner {
       if (sameKeyType(stored, type)) continue;
       const key = keyBytes(name);
       const isRequired = type === null ? stored?.type === "null" : this.isRecorded;
-      keyless.push({ key, type, isRequired });
+      keyless.push({ key, type, stored, isRequired });
       if (isRequired) nullChanges.push({ key, fate: type === null ? "deleted" : "added" });
     }
     return { records: [...keyless, ...this.records], nullChanges };

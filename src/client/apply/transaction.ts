@@ -26,7 +26,8 @@ import {
   writePut,
   writeTypeChanges,
 } from "../../wire/mod.ts";
-import { recordBytesOf, revertBytesOf } from "../keys/revert.ts";
+import { revertBytesOf } from "../keys/revert.ts";
+import { recordBytesOf } from "../keys/type_differences.ts";
 import type { Operation, Repeatable } from "../operation.ts";
 import { frameBytesMax } from "../rpc/frame.ts";
 import { type Plan, type PlannedKey, tooLargeError } from "./plan.ts";

@@ -5,7 +5,8 @@ import { optionWords } from "../../lib/shell_quote.ts";
 import type { CallOptions, MessageOptions } from "../calls.ts";
 import type { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
-import { differences, revert, revertAtomically, type RevertObstacle } from "../keys/revert.ts";
+import { differences } from "../keys/differences.ts";
+import { revert, revertAtomically, type RevertObstacle } from "../keys/revert.ts";
 import { readerOf, revertStoreOf } from "../keys/revert_store.ts";
 import { type WholeStateClient, wholeStateText } from "../keys/whole_state.ts";
 import { NotAppliedError, outcomeError, UnknownOutcomeError } from "../outcomes.ts";
@@ -34,7 +35,7 @@ export async function undoRevision(
   client.checkOptions("undo", options);
   const limits = pin.add({ timeoutMs: options.timeoutMs, signal: options.signal });
   const span = { from: revision - 1, until: revision };
-  const changes = differences(readerOf(client, limits), { prefix }, span);
+  const changes = differences(readerOf(client, limits), { prefix }, span, { leases: true });
   const annotation = {
     message: options.message,
     deployed: options.asDeployment === true ? { selection: { prefix }, revision: span.from } : undefined,

@@ -1,18 +1,22 @@
 /** The reads and writes of a revert through the client library. */
-import { keyText } from "../../wire/mod.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { compareBytes, successor } from "../../lib/key_order.ts";
+import { keyText, writeTypeChanges } from "../../wire/mod.ts";
 import { type AnnotationOptions, asDeployment } from "../annotations.ts";
 import type { CallOptions, MessageOptions, OperationRunner, SizeOptions } from "../calls.ts";
 import { type StoredKeys, withHotfix } from "../last_write.ts";
 import { leaseQueryOperation } from "../leases/operations.ts";
 import { SentWrites } from "../sent_writes.ts";
+import type { DifferenceReader } from "./differences.ts";
 import type { KeyStore } from "./key_store.ts";
 import type { RevertStore } from "./revert.ts";
 import type { Selection } from "./selection.ts";
-import type { Txn, TxnOutcome } from "./txn.ts";
+import { type RecordingTxn, type TxnOutcome, withRecords } from "./txn.ts";
+import { readTypes } from "./types.ts";
 
 /** The calls of a client that a revert makes. */
 export interface RevertClient extends Pick<KeyStore, "get" | "put" | "scan">, OperationRunner {
-  txn(txn: Txn, options: CallOptions & SizeOptions): Promise<TxnOutcome>;
+  txn(txn: RecordingTxn, options: CallOptions & SizeOptions): Promise<TxnOutcome>;
 }
 
 /** What a revert records with its revisions. */
@@ -49,9 +53,19 @@ export function revertStoreOf(
       const annotation = await annotationFor([key]);
       return sent.track(client.put(key, value, { ...options, ...limits, ...annotation }), ({ ok }) => ok);
     },
-    async txn(txn, size) {
+    async txn({ types, ...steps }, size) {
+      const records = new ByteWriter();
+      if (types.length > 0) writeTypeChanges(records, types);
+      const txn = { ...steps, [withRecords]: records.peek() };
       const annotation = await annotationFor(txn.then.map((step) => ("put" in step ? step.put : step.delete)));
       return sent.track(client.txn(txn, { ...size, ...limits, ...annotation }), ({ succeeded }) => succeeded);
+    },
+    async typesOf(keys) {
+      const sorted = keys.toSorted((a, b) => compareBytes(a, b));
+      const [start, last] = [sorted[0], sorted.at(-1)];
+      if (start === undefined || last === undefined) return [];
+      const { types } = await readTypes(client, { start, end: successor(last) }, { revision: null }, limits);
+      return keys.map((key) => types?.get(keyText(key)) ?? null);
     },
     async endedLeases(ids) {
       const ended: number[] = [];
@@ -65,9 +79,12 @@ export function revertStoreOf(
   };
 }
 
-/** The scans of `client`, with `limits` for each request. */
-export function readerOf(client: RevertClient, limits: CallOptions): Pick<KeyStore, "scan"> {
-  return { scan: (selection, read) => client.scan(selection, { ...read, ...limits }) };
+/** The reads of a comparison through `client`, with `limits` for each request. */
+export function readerOf(client: RevertClient, limits: CallOptions): DifferenceReader {
+  return {
+    scan: (selection, read) => client.scan(selection, { ...read, ...limits }),
+    run: (operation, options) => client.run(operation, { ...options, ...limits }),
+  };
 }
 
 /**

@@ -63,6 +63,10 @@ export interface Txn {
   readonly else?: readonly TxnStep[];
 }
 
+/** A field of the transaction of a revert: the encoded records that end its `then` branch. Programs cannot set it. */
+export const withRecords = Symbol("with records");
+export type RecordingTxn = Txn & { readonly [withRecords]?: Uint8Array };
+
 /** The result of one step. */
 export type TxnStepResult =
   | { readonly kind: "put"; readonly modRevision: number }
@@ -83,14 +87,16 @@ export interface TxnOutcome {
 }
 
 /** Throws a {@link NotAppliedError} if the transaction is invalid. */
-export function txnOperation(txn: Txn, { large = false }: SizeOptions = {}): Operation<TxnOutcome> {
+export function txnOperation(txn: RecordingTxn, { large = false }: SizeOptions = {}): Operation<TxnOutcome> {
   // Another list, such as etcd's `compare`, holds conditions or steps.
   checkFields(txn, txnShape, "transaction", { isRestriction: (_, value) => Array.isArray(value) });
   const stepsOf = (steps: readonly TxnStep[] = []): readonly Step[] => steps.map((step) => stepOf(step, large));
   const branches = { then: stepsOf(txn.then), else: stepsOf(txn.else) };
   const compare = (txn.if ?? []).map(comparisonOf);
   const parts = { compare, then: bytesOfSteps(branches.then), else: bytesOfSteps(branches.else) };
-  const command = large ? encodeLarge(parts) : written(writeTxn, parts);
+  const records = txn[withRecords];
+  const sent = records === undefined ? parts : { ...parts, then: Buffer.concat([parts.then, records]) };
+  const command = large ? encodeLarge(sent) : written(writeTxn, sent);
   const limits: CommandLimits = large ? commandHardLimits : defaultCommandLimits;
   requireValid(validateTxn(parts, (operation) => validateOperation(operation, limits), limits.txnOperationsMax));
   // A marked transaction takes a frame of its own, so only a transaction that may need the mark has it.
@@ -100,7 +106,8 @@ export function txnOperation(txn: Txn, { large = false }: SizeOptions = {}): Ope
     kind: "write",
     consistency: "linearizable",
     operationName: "run the transaction",
-    bytes: isLarge ? Math.max(command.length, frameBytesMax) : command.length,
+    // The leader checks the puts of a frame against the types before it, so a change of types takes a frame of its own.
+    bytes: isLarge || (records?.length ?? 0) > 0 ? Math.max(command.length, frameBytesMax) : command.length,
     hasLargeValue: isLarge,
     encode: (writer) => writer.bytes(command),
     decode: (reader) => {

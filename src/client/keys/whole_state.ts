@@ -3,7 +3,8 @@ import { nullIfFailed } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/key_text.ts";
 import { keyText } from "../../wire/mod.ts";
 import type { CallOptions } from "../calls.ts";
-import { type Difference, differences, expectedResults, isWritten } from "./revert.ts";
+import { differences } from "./differences.ts";
+import { type Difference, expectedResults, isWritten } from "./revert.ts";
 import { readerOf, type RevertClient, revertStoreOf } from "./revert_store.ts";
 import type { Selection } from "./selection.ts";
 

@@ -23,6 +23,7 @@ export interface Failure {
   /** 0 if no node responded. */
   readonly status: number;
   readonly code: string;
+  readonly reason?: unknown;
   /** Is shown to the user. */
   readonly message: string;
   readonly hint: string;
@@ -81,7 +82,7 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     const isLost = value.error?.["applied"] === "unknown" || (code === "" && status >= 500);
     // An unavailable node may have rejected only the second copy of a request that the browser has resent.
     const isUncertain = isLost || status === 503;
-    const failure = { ok: false, status, code, message, hint, isUncertain } as const;
+    const failure = { ok: false, status, code, reason: value.error?.["reason"], message, hint, isUncertain } as const;
     // Another node may only be behind, and the user may have signed in since the request was sent.
     if (response.status === 401 && at === base.peek() && areCurrent(credentials)) {
       if (isGateway) gatewayRejection.value = failureText(failure);

@@ -29,7 +29,7 @@ export function fromUint8Array(bytes: Uint8Array): Bytes {
   return text;
 }
 
-export function keyOf({ key, key_b64: coded }: KeyItem): Bytes {
+export function keyOf({ key, key_b64: coded }: Pick<KeyItem, "key" | "key_b64">): Bytes {
   return key === undefined ? atob(coded ?? "") : bytesOfText(key);
 }
 

@@ -1,8 +1,10 @@
 /** Reads the history of a scope: pages of revisions, and the keys of one revision. Failures throw `RequestError`. */
 import type { QueryInput } from "../../api/types.ts";
 import type { Difference, KeyState } from "../../client/keys/revert.ts";
+import type { TypeRecord } from "../../client/keys/type_differences.ts";
+import { percentDecode } from "../../lib/key_text.ts";
 import * as api from "./api.ts";
-import { type Bytes, toUint8Array, valueOf } from "./bytes.ts";
+import { type Bytes, keyOf, toUint8Array, valueOf } from "./bytes.ts";
 import {
   type Cursor,
   entriesOf,
@@ -105,6 +107,23 @@ export async function* differencesIn(
       const before = event.previous === undefined ? null : stateOf(key, event.previous);
       return { key, before, after: event.type === "put" ? stateOf(key, event) : null };
     });
+  }
+}
+
+/** The recorded types in key order, at `revision` or now. */
+export async function typesIn(
+  space: string,
+  { start, end }: KeyRange,
+  revision?: number,
+): Promise<readonly TypeRecord[]> {
+  const records: TypeRecord[] = [];
+  for (let from = toUint8Array(start); ;) {
+    const query = { start: from, end: end === null ? null : toUint8Array(end), revision };
+    const page = api.orThrow(await api.call("GET /v1/types", { query }, { space, timeoutMs: api.largeTimeoutMs }));
+    for (const { type, slashes = [], numbers = [], ...item } of page.types)
+      records.push({ key: toUint8Array(keyOf(item)), type: { type, slashes, numbers } });
+    if (page.next === undefined) return records;
+    from = percentDecode(page.next) ?? from;
   }
 }
 

@@ -4,19 +4,21 @@ import {
   type Difference,
   expectedResults,
   fitsOneRevision,
+  isFirstRecord,
   isWritten,
-  type KeyState,
   needsRevert,
   revert,
   revertAtomically,
   revertBytesOf,
   type RevertOutcome,
 } from "../../client/keys/revert.ts";
+import { withTypes } from "../../client/keys/type_differences.ts";
 import { NotAppliedError } from "../../client/outcomes.ts";
+import { compareBytes } from "../../lib/key_order.ts";
 import * as api from "./api.ts";
 import { type Bytes, fromUint8Array } from "./bytes.ts";
 import type { Scope } from "./change_feed.ts";
-import { differencesIn } from "./change_reads.ts";
+import { differencesIn, typesIn } from "./change_reads.ts";
 import { releaseHolds } from "./change_state.ts";
 import { type KeyRange, partsOf, readableRanges } from "./key_ranges.ts";
 import { rightsOf } from "./permissions.ts";
@@ -33,13 +35,18 @@ export interface Preview {
   readonly readable: readonly KeyRange[] | null;
   readonly outcomes: Outcomes;
   /** The keys that have changed since the revision: the state that the preview has found, and the outcome of its overwrite. */
-  readonly conflicts: ReadonlyMap<Bytes, { readonly current: KeyState | null; readonly outcome: RevertOutcome }>;
+  readonly conflicts: ReadonlyMap<Bytes, Conflict>;
   /** A key that the revert needs to write, and that the user may not write. */
   readonly forbiddenKey: Bytes | null;
   /** Whether the changes exceed one revision, so that the revert cannot be atomic. */
   readonly isTooLarge: boolean;
   /** Whether the response to an earlier attempt was lost. */
   readonly mayBeApplied: boolean;
+}
+
+interface Conflict {
+  readonly current: Pick<Difference, "after" | "types">;
+  readonly outcome: RevertOutcome;
 }
 
 /** The text of a failure is in {@link revertSubmission}. */
@@ -105,10 +112,10 @@ async function previewOf(target: Target): Promise<Preview | null> {
     if (!fitsOneRevision(size)) blocked.length = 0; // only an atomic revert overwrites, and the values may be large
     if (!advance(target, { step: "planning", keyCount: outcomes.size })) return null;
   }
-  const conflicts = new Map<Bytes, { readonly current: KeyState | null; readonly outcome: RevertOutcome }>();
-  const found = new Map(blocked.map(({ key, after }) => [fromUint8Array(key), after]));
+  const conflicts = new Map<Bytes, Conflict>();
+  const found = new Map(blocked.map(({ key, after, types }) => [fromUint8Array(key), { after, types }]));
   for await (const { key, outcome } of expectedResults(store, blocked))
-    conflicts.set(fromUint8Array(key), { current: found.get(fromUint8Array(key)) ?? null, outcome });
+    conflicts.set(fromUint8Array(key), { current: found.get(fromUint8Array(key)) ?? { after: null }, outcome });
   const isTooLarge = !fitsOneRevision(size);
   return { step: "planned", readable, outcomes, conflicts, forbiddenKey, isTooLarge, mayBeApplied: false };
 }
@@ -118,8 +125,32 @@ async function* changesOf(
   readable: readonly KeyRange[] | null,
 ): AsyncGenerator<readonly Difference[], void, void> {
   const scopes = readable?.map((range) => ({ space, range })) ?? [{ space, key: null, prefix: "" }];
-  for (const scope of scopes)
-    for await (const page of differencesIn(scope, revision, "linearizable")) yield page.filter(needsRevert);
+  for (const scope of scopes) {
+    const range = "range" in scope ? scope.range : { start: "", end: null };
+    const [before, after] = await Promise.all([typesIn(space, range, revision - 1), typesIn(space, range, revision)]);
+    const recorded = new Set([...before, ...after].map(({ key }) => fromUint8Array(key)));
+    // The types need the changes in key order. The deletes of other keys, which may be many, do not wait for that.
+    const held: Difference[] = [];
+    for await (const page of differencesIn(scope, revision, "linearizable")) {
+      const isHeld = (change: Difference): boolean =>
+        recorded.size > 0 && (change.after !== null || recorded.has(fromUint8Array(change.key)));
+      held.push(...page.filter(isHeld));
+      yield page.filter((change) => !isHeld(change) && needsRevert(change));
+    }
+    held.sort((a, b) => compareBytes(a.key, b.key));
+    const changes: readonly Difference[] = await Array.fromAsync(withTypes(held, { before, after }));
+    const first = changes.find(isFirstRecord);
+    const keepsFirstRecords = first !== undefined && (await isDeployedAfter(space, first.key, revision));
+    yield changes.filter((change) => needsRevert(change) && !(keepsFirstRecords && isFirstRecord(change)));
+  }
+}
+
+/** A later deployment has relied on the first records of the keys. */
+async function isDeployedAfter(space: string, key: Uint8Array, revision: number): Promise<boolean> {
+  const response = await api.call("GET /v1/deployments", { query: { prefix: key } }, { space });
+  return (
+    !response.ok || [...response.value.deployments, ...response.value.rollbacks].some((one) => one.revision > revision)
+  );
 }
 
 /** Overwrites no write that the preview has not shown. An atomic revert that such a write blocks returns to a new preview. */
@@ -158,8 +189,8 @@ async function write(
       for (const change of page) {
         const key = fromUint8Array(change.key);
         const conflict = conflicts?.get(key);
-        if (conflict !== undefined) yield { ...change, after: conflict.current };
-        else if (mode !== "partial" || isWritten(plannedOutcome(key))) yield change;
+        if (conflict !== undefined) yield { ...change, ...conflict.current };
+        else if (mode !== "partial" || isFirstRecord(change) || isWritten(plannedOutcome(key))) yield change;
       }
     }
   }

@@ -2,9 +2,10 @@
 import type { KeyState, RevertPut, RevertStore, RevertTxn } from "../../client/keys/revert.ts";
 import { NotAppliedError } from "../../client/outcomes.ts";
 import { utf8Text } from "../../lib/key_text.ts";
+import type { KeyType } from "../../lib/value_types.ts";
 import * as api from "./api.ts";
-import { fromUint8Array } from "./bytes.ts";
-import { stateOf } from "./change_reads.ts";
+import { type Bytes, fromUint8Array } from "./bytes.ts";
+import { stateOf, typesIn } from "./change_reads.ts";
 import { RequestIds } from "./request_ids.ts";
 
 const batchKeysMax = 1000;
@@ -53,6 +54,24 @@ export class HttpRevertStore implements RevertStore {
       }
     }
     return states;
+  }
+
+  async typesOf(keys: readonly Uint8Array[]): Promise<readonly (KeyType | null)[]> {
+    const names = keys.map(fromUint8Array);
+    const types = new Map(await this.queued(() => this.typesAround(names.toSorted())));
+    return names.map((name) => types.get(name) ?? null);
+  }
+
+  /** One range spans the sorted keys, unless the user may not read the keys between them. */
+  private async typesAround(names: readonly Bytes[]): Promise<readonly (readonly [Bytes, KeyType | null])[]> {
+    try {
+      const records = await typesIn(this.options.space, { start: names[0] ?? "", end: `${names.at(-1)}\0` });
+      return records.map(({ key, type }) => [fromUint8Array(key), type]);
+    } catch (error) {
+      if (names.length === 1 || api.asRequestError(error).code !== "FORBIDDEN") throw error;
+      const middle = names.length >> 1;
+      return [...(await this.typesAround(names.slice(0, middle))), ...(await this.typesAround(names.slice(middle)))];
+    }
   }
 
   private async hasLease(id: number): Promise<boolean> {
@@ -120,7 +139,11 @@ export class HttpRevertStore implements RevertStore {
       // The route rejects a transaction that only compares.
       const reads =
         then.length > 0 ? [] : txn.if.slice(0, 1).map(({ key }) => ({ op: "get", ...jsonField("key", key) }));
-      const body = { compare, then, else: reads };
+      const types = txn.types.map(({ key, type }) => ({
+        ...jsonField("key", key),
+        ...(type ?? { type: "text" as const }),
+      }));
+      const body = { compare, then, else: reads, ...(types.length > 0 && { types }) };
       const input = { query: { large: large || undefined, message: this.message }, body, headers: this.idHeader() };
       const result = this.writeResultOf(await api.call("POST /v1/txn", input, this.options), large);
       this.mayHaveWritten ||= result.succeeded;
@@ -136,7 +159,8 @@ export class HttpRevertStore implements RevertStore {
   private writeResultOf<T>(response: api.ApiResponse<T>, isLarge: boolean): T {
     if (response.ok) return response.value;
     this.mayHaveWritten ||= response.isUncertain === true;
-    const { code, message } = response;
+    const { code, message, reason } = response;
+    if (reason === "wrong_type") throw new NotAppliedError("INVALID_REQUEST", message, { reason });
     if (code === "LEASE_NOT_FOUND") {
       this.checkedLeases.clear();
       this.allLeases = null;

@@ -3,7 +3,8 @@ import { type AnnotationOptions, asDeployment } from "../../../client/annotation
 import type { CallOptions, RepeatOptions, WatchSelection } from "../../../client/calls.ts";
 import type { Client } from "../../../client/client.ts";
 import type { PutOptions } from "../../../client/keys/key_store.ts";
-import { differences, revert } from "../../../client/keys/revert.ts";
+import { differences } from "../../../client/keys/differences.ts";
+import { revert } from "../../../client/keys/revert.ts";
 import { revertStoreOf } from "../../../client/keys/revert_store.ts";
 import type { Selection } from "../../../client/keys/selection.ts";
 import type { TxnCondition, TxnStep } from "../../../client/keys/txn.ts";
