@@ -1,15 +1,15 @@
 /** Recognizes a format by the name of a file, or else by its first lines. It never looks into a comment. */
-import type { ImportFormat, JsonFormat } from "./formats.ts";
+import type { ImportFormat, JsonFormat, NamedFormat } from "./formats.ts";
 import { isAssignment } from "./env_pairs.ts";
 import { readJsonText } from "../../src/lib/json.ts";
 
 /** Other `.cfg` and `.conf` files have many formats. */
-const formatsByFileName: readonly (readonly [RegExp, ImportFormat])[] = [
+const formatsByFileName: readonly (readonly [RegExp, NamedFormat])[] = [
   [/\.ya?ml$/i, "yaml"],
   [/\.toml$/i, "toml"],
   [/\.properties$/i, "properties"],
   [/\.jsonc?$/i, "json"],
-  [/\.(?:jsonl|ndjson)$/i, "proa"],
+  [/\.(?:jsonl|ndjson)$/i, "jsonl"],
   [/\.csv$/i, "csv"],
   [/\.tsv$/i, "tsv"],
   [/(?:\.(?:ini|cnf|editorconfig)|gitconfig|setup\.cfg)$/i, "ini"],
@@ -19,19 +19,19 @@ const formatsByFileName: readonly (readonly [RegExp, ImportFormat])[] = [
 const sectionHeader = /^\s*\[(?!\[?\s*(?:["{\]]|\/[/*])|\[\[).+\]\s*(?:[;#].*)?$/;
 const closedValue = /^[^=]*=\s*(?:$|[^\s"'`]|"(?:[^"\\]|\\.)*"|'[^']*')/;
 
-/** The format that a file name implies. `json` and `proa` may also hold the dump of another store. */
-export function formatOfFileName(file: string): ImportFormat | null {
+/** The format that a file name implies. */
+export function formatOfFileName(file: string): NamedFormat | null {
   return formatsByFileName.find(([name]) => name.test(file))?.[1] ?? null;
 }
 
 /** Whether the file may have `format`: its name implies no other kind of format. */
 export function fitsFileName(format: ImportFormat, file: string): boolean {
-  const kindOf = (form: ImportFormat): ImportFormat => (isJsonFormat(form) ? "json" : form === "tsv" ? "csv" : form);
+  const kindOf = (form: NamedFormat): string => (isJsonFormat(form) ? "json" : form.replace("tsv", "csv"));
   return kindOf(format) === kindOf(formatOfFileName(file) ?? format);
 }
 
-export function isJsonFormat(form: ImportFormat): form is JsonFormat {
-  return form === "proa" || form === "etcd" || form === "consul" || form === "json";
+export function isJsonFormat(form: NamedFormat): form is JsonFormat | "jsonl" {
+  return form === "jsonl" || form === "proa" || form === "etcd" || form === "consul" || form === "json";
 }
 
 /** Whether an object or a list follows the leading comments. */

@@ -6,6 +6,9 @@ export type DocumentFormat = "yaml" | "toml" | "ini" | "properties" | "json";
 export type JsonFormat = "proa" | "etcd" | "consul" | "json";
 export type ImportFormat = JsonFormat | DocumentFormat | "csv" | "tsv" | "env" | "directory";
 
+/** What the name of a file can say. `json` and `jsonl` may hold the records of any store. */
+export type NamedFormat = ImportFormat | "jsonl";
+
 /** An input whose format is known. */
 export interface Source {
   /** The format, judging by the input read so far. */

@@ -12,7 +12,7 @@ import { badLine, isKnownField, leasedPair, pairOf, type Gap, type Pair } from "
 import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, bytesOfJson, percentDecode, utf8Text } from "../../src/lib/key_text.ts";
 import { firstInvalidLine, notUtf8 } from "../../src/lib/text_encoding.ts";
-import type { ImportFormat, JsonFormat, Source } from "./formats.ts";
+import type { JsonFormat, NamedFormat, Source } from "./formats.ts";
 import { valueText } from "./tree.ts";
 import type { KeyType } from "../../src/lib/value_types.ts";
 import { runInterruptibly } from "../process/stop_signals.ts";
@@ -51,7 +51,7 @@ export class JsonSource implements Source {
   /** The first object, which is settings unless another object follows. */
   private lone: ParsedPiece | null = null;
   /** The format of the file name. */
-  private readonly named: ImportFormat | null;
+  private readonly named: NamedFormat | null;
 
   /** If `from` is null, each record's format is detected from its fields. */
   constructor(
@@ -201,9 +201,9 @@ export class JsonSource implements Source {
 }
 
 /** Whether the only object of an input is settings. Without a file name, an object that may be a mistyped record is not. */
-function holdsSettings(object: Fields, formatOfName: ImportFormat | null): boolean {
+function holdsSettings(object: Fields, formatOfName: NamedFormat | null): boolean {
   const names = Object.keys(object).map((name) => name.toLowerCase());
-  if (formatOfName === "proa" || isExactRecord(object)) return false;
+  if (formatOfName === "jsonl" || isExactRecord(object)) return false;
   if (formatOfName === "json" || !(names.includes("key") || names.includes("key_b64"))) return true;
   return !names.includes("value") && names.filter((name) => !isKnownField(name)).length > 1;
 }

@@ -55,11 +55,7 @@ export async function sourceOf(
     return documentSource(all, from, options);
   if (from === null ? isJson(text) : isJsonFormat(from)) {
     if (flatten && (explicitFormat ?? "json") === "json") return documentSource(all, "json", options);
-    return new JsonSource(
-      all,
-      explicitFormat !== null && isJsonFormat(explicitFormat) ? explicitFormat : null,
-      options,
-    );
+    return new JsonSource(all, explicitFormat && isJsonFormat(explicitFormat) ? explicitFormat : null, options);
   }
   // A value may hold what looks like a header. Excel writes sep=; above a table.
   if (from === "env" || (from === null && (first === "" || isAssignment(first)) && !/^"?sep=[,;|\t]"?$/i.test(first)))
@@ -81,7 +77,7 @@ export async function sourceOf(
   if (layout !== null) return tableSource(all, layout, explicitFormat !== null);
   const line = text.slice(0, text.indexOf(first)).split(/\r\n?|\n/).length;
   if (from === null && lines.every((other) => /^\s*;/.test(other))) return documentSource(all, "ini", options);
-  if (first === "" && head.length < headBytes) return { form: from ?? "csv", titleLines: 0, pairs: () => [] };
+  if (first === "" && head.length < headBytes) return { form: "csv", titleLines: 0, pairs: () => [] };
   if (first.includes("\uFFFD")) throw badLine(line, `it ${notUtf8}`);
   throw isTable || options.keyColumn !== undefined
     ? noKeyColumnError({ first, line }, explicitFormat, options)

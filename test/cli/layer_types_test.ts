@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parse, stringify } from "yaml";
 import { readInputs } from "../../cli/commands/kv/apply_input.ts";
 import { ValueSpool } from "../../cli/commands/kv/value_spool.ts";
 import { documentOf, type Mapping } from "../../src/lib/document.ts";
@@ -45,7 +44,7 @@ test("a value has the type that its format gives it", async () => {
   const yaml = `{n: 4, q: "4", b: True, s: "true", no: no, hex: 0x1F, zip: 01234, tag: !!str 1, int: !!int "2", e: "", "": {},
     bin: !!binary /wA=, l: ["0x1F", {"0o7": 0o7}, 007, 0x1F, .inf, FALSE, null]}`;
   expect(await documentFrom(["yaml", yaml])).toEqual({
-    ...parse(yaml),
+    ...{ n: 4, q: "4", b: true, s: "true", no: "no", hex: 31, tag: "1", int: 2, e: "", "": {} },
     zip: { text: "01234" },
     bin: [255, 0],
     l: ["0x1F", { "0o7": 7 }, "007", 31, Infinity, false, null],
@@ -105,9 +104,7 @@ test("generated layers give their merged document", async () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = seededRandom(seed);
     const mappings = Array.from({ length: random.integer(2, 4) }, () => mappingOf(random));
-    const inputs = mappings.map((mapping): [string, string] =>
-      random.next() < 0.5 ? ["json", JSON.stringify(mapping)] : ["yaml", stringify(mapping)],
-    );
+    const inputs = mappings.map((mapping) => [random.next() < 0.5 ? "json" : "yaml", JSON.stringify(mapping)] as const);
     expect([seed, await documentFrom(...inputs)]).toEqual([seed, mappings.reduce(merge)]);
   }
 });
