@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { withEmbedded } from "../cluster/embedded_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
@@ -281,6 +281,34 @@ test("running clients follow the recovery of one of their three endpoints, and s
     const calls = [client.get("app/a"), administrator.admin.settings()];
     cluster.start(3);
     expect(await Promise.all(calls)).toMatchObject([{ text: "new" }, { history_revisions: 7 }]);
+  }));
+
+test("the file of a document outlasts an outage and a new cluster, and follows a restore", () =>
+  withEmbedded({ nodes: 1 }, async (cluster) => {
+    const client = cluster.client();
+    const watch = (name) => startCommand(cluster, "kv", "watch", "--prefix", "app/", "--write", name);
+    const at = (name) => join(cluster.directory, name);
+    const portIn = (name) => existsSync(at(name)) && JSON.parse(readFileSync(at(name), "utf8")).port;
+    await client.apply("app/", { port: 1 });
+    await save(cluster, "own");
+    await client.apply("app/", { port: 2 });
+    await using running = watch("running.json");
+    await until(() => portIn("running.json") === 2);
+
+    await cluster.kill(1);
+    copyFileSync(at("running.json"), at("restarted.json"));
+    await using restarted = watch("restarted.json");
+    await until(() => restarted.stderr.includes("retrying"));
+    await replace(cluster);
+    await until(() => running.stderr.includes("another cluster") && restarted.stderr.includes("there are no keys"));
+    expect([portIn("running.json"), portIn("restarted.json")]).toEqual([2, 2]);
+    await replace(cluster, "own");
+    await until(() => portIn("running.json") === 1 && portIn("restarted.json") === 1);
+
+    await replace(cluster);
+    await cluster.client().apply("app/", { port: 3 });
+    await until(() => [running, restarted].every(({ stderr }) => stderr.split("another cluster").length === 3));
+    expect([portIn("running.json"), portIn("restarted.json")]).toEqual([1, 1]);
   }));
 
 test("a new cluster removes no written file, whether the watch keeps running or is started again", () =>

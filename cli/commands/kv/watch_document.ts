@@ -26,6 +26,8 @@ interface DocumentRequest {
 }
 
 export class DocumentFile {
+  /** Until then, the watch is bound to no cluster. */
+  hasFoundKeys = false;
   /** The warning that says why the file is out of date; null while it is current. */
   private warning: string | null = null;
 
@@ -83,6 +85,7 @@ export class DocumentFile {
   private contentOf({ items, types }: TypedState): string | ProaError {
     const { path, prefix, space, allowEmpty } = this.request;
     const action = `write ${path}`;
+    this.hasFoundKeys ||= items.length > 0;
     if (items.length === 0 && !allowEmpty) {
       const problem = `there are no keys without a lease under ${escapeBytes(prefix)} in the space ${space}`;
       const hint = "check the prefix and the space; if the document may be empty, add --allow-empty";

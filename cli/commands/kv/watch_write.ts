@@ -33,6 +33,7 @@ interface WriteRequest {
 interface State {
   /** The values of the files. */
   readonly contents: MirroredState;
+  /** Null for a document, whose file has no record. */
   readonly lineage: string | null;
 }
 
@@ -50,13 +51,12 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
     isRepeated: request.count > 1 || handler?.mayRetry === true,
   });
   const pin = new HistoryPin();
-  let batches = 0;
   // A watch that has started on an empty, unrelated cluster later returns to the cluster that wrote its files.
   async function* open(): AsyncGenerator<State, void, void> {
-    pin.lineage &&= document !== null && batches === 0 ? null : (files.lineage ?? pin.lineage);
+    pin.lineage &&= document?.hasFoundKeys === false ? null : (files.lineage ?? pin.lineage);
     const options = pin.add({ signal });
     const states = document?.states(client, options) ?? client.mirror(selection, options);
-    for await (const state of states) yield { contents: state, lineage: pin.lineage };
+    for await (const state of states) yield { contents: state, lineage: document === null ? pin.lineage : null };
   }
   // Without a command there is no reload to save, so every state is written at once.
   const pacer = new ChangePacer(systemClock, { delayMs: 0, gapMs: handler === null ? 0 : burstGapMs });
@@ -70,6 +70,7 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
         hint: "check the prefix and the space; if the directory may be empty, add --allow-empty",
       },
     );
+  let batches = 0;
   let skippedKeys = 0;
   let applied: State | undefined;
   const writeNewest = (): number => {
