@@ -77,7 +77,6 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   if (locks > 0) context.output.note(`omitted ${locks} keys of locks`);
   if (omitted > 0) context.output.note(`omitted ${omitted} keys that are named by their lease; jsonl can hold them`);
   if (leased > omitted) context.output.note(`${leased - omitted} keys have a lease, so an import skips them`);
-  if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");
 }
 
 /** A terminal would interpret the control characters in keys and values. */

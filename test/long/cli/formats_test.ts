@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { exportDirectory, exportText, type ExportItem } from "../../../cli/export/formats.ts";
 import { directorySource } from "../../../cli/import/directory.ts";
+import { envName } from "../../../cli/import/env_pairs.ts";
 import { sourceOf } from "../../../cli/import/source.ts";
 import { readTextChunks } from "../../../cli/input/text_chunks.ts";
 import { escapeBytes } from "../../../cli/output/escape.ts";
@@ -106,7 +107,7 @@ test(".env matches the runtime's parser on import and the shell on export", asyn
   const expected = Object.entries(parseEnv(text)).map((pair) => pair.join("="));
   expect(await importedFrom(text, "env")).toEqual(["env", ...expected]);
   const [name, value] = [Buffer.from("A"), "it's $HOME `echo` \\n \"\n"];
-  const exported = await exportText([{ key: name, name, value: Buffer.from(value) }], "env");
+  const exported = exportText([{ key: name, name, value: Buffer.from(value) }], "env");
   expect((await run("sh", ["-c", `${exported}printf %s "$A"`])).stdout).toBe(value);
 });
 
@@ -145,11 +146,11 @@ for (const format of ["json", "yaml", "env", "dir"] as const) {
     inTempDirectory(async (directory) => {
       let exported = 0;
       for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-        const items = randomItems(seed);
+        const items = randomItems(seed).filter((item) => keepsItsKey(format, item));
         const path = join(directory, String(seed));
         try {
           if (format === "dir") exportDirectory(items, path);
-          else writeFileSync(path, await exportText(items, format));
+          else writeFileSync(path, exportText(items, format));
         } catch (error) {
           const isNamed = items.some(({ key }) => String(error).includes(`export ${escapeBytes(key)} in this format`));
           if (!isNamed) throw error;
@@ -166,6 +167,12 @@ for (const format of ["json", "yaml", "env", "dir"] as const) {
       }
       expect(exported).toBeGreaterThan(seeds / 4);
     }));
+}
+
+/** The reference lists these exceptions: the mark of a folder, and a name that `.env` lacks. */
+function keepsItsKey(format: string, { name, value }: ExportItem): boolean {
+  if (format === "env") return envName.test(Buffer.from(name).toString());
+  return format === "dir" || value.length > 0 || name.at(-1) !== 0x2f;
 }
 
 function shown(items: readonly Pick<ExportItem, "key" | "value">[]): readonly string[] {
