@@ -12,7 +12,7 @@ const guide = readFileSync(join(import.meta.dirname, "../../docs/guides/other_la
 
 hostsTest(
   "Python, Go and curl use a secure cluster as a limited user, and an etcd mutex is a lock of proa",
-  languagePrograms,
+  [...languagePrograms, "jq"],
   ["host-a"],
   (hostOf) =>
     withReader(
@@ -36,7 +36,7 @@ function succeed(reader: Reader, line: string, host?: string): Promise<string> {
 
 /** If the page shows output, it shows all of it, and `…` stands for a number. */
 async function followExactly(reader: Reader, { host, line, shown }: Step): Promise<void> {
-  const isEndless = line.endsWith(" -N");
+  const isEndless = / -N$|service\.py$/.test(line);
   const typed = isEndless ? `head -n ${shown.split("\n").length - 1} <(${line} 2>&1)` : line;
   const output = (await succeed(reader, typed, host)).replaceAll("\r", "");
   if (shown === "") return;
