@@ -124,7 +124,7 @@ test("a truncated export or a malformed line is rejected", () =>
         "Cannot finish the import: the export declares 2 keys but holds a different number",
       ],
       [`${header}{"end":true,"keys":0}\n${key}`, "Cannot import line 3: it follows the end of the export"],
-      ['{"format":"other"}\n', "Cannot import line 1: it is another format"],
+      ['{"format":"proa-export","version":2}\n', "Cannot import line 1: it is another format"],
       [`${key}nonsense\n`, "Cannot import line 2: it is not a JSON object"],
       ['{"key":"a"}\n', "Cannot import line 1: it has neither value nor value_b64"],
     ] as const) {

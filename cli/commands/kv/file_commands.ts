@@ -53,10 +53,15 @@ const importFormats = [
   "tsv",
 ] as const;
 
-const from = option("format", choice(...importFormats), importFormats.join(", "), { defaultText: "detected" });
+const from = option(
+  "format",
+  choice(...importFormats),
+  `${importFormats.join(", ")}; json keeps top-level objects whole, unless --flatten is given`,
+  { defaultText: "by the file name, else by the content" },
+);
 
 const formatOptions = {
-  flatten: flag("make a key of each value in nested JSON, as for YAML and TOML"),
+  flatten: flag("read JSON or YAML as nested settings, even if it looks like a record or a dump, or with --from json"),
   document: option("document", text, "one document of a YAML stream: its number from 1, or its Kubernetes [KIND/]NAME"),
   keyColumn: option("name", text, "the column of a table that holds the keys"),
   valueColumn: option("name", text, "the column of a table that holds the values"),
@@ -123,7 +128,7 @@ const apply = command({
     "Reads the formats of kv import. Writes the keys that differ and deletes the keys that the input lacks or sets to null, all in one " +
     "revision or not at all, and prints the command that undoes it. Locks and keys with a lease are never deleted. " +
     "Several inputs are merged as layers: a later input wins by key, a list is replaced whole, a null removes a key or a " +
-    "subtree, and nested JSON is flattened. An empty layer is an error. --from then applies to the inputs whose extension " +
+    "subtree. A layer may be {} or only comments, but not empty. --from then applies to the inputs whose extension " +
     "names no other format. --json names the source of each key. " +
     "Exits with 6 and writes nothing if it would take back a hotfix, which is a change that no apply has made, delete most keys, " +
     "delete or empty a key for a blank value, or write a key that is stored with a lease. " +
