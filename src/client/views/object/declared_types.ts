@@ -101,7 +101,7 @@ function typesOf(branch: JsonSchema): readonly string[] | null {
   return [type].flat().map((name) => (name === "integer" ? "number" : String(name)));
 }
 
-/** A member whose name must match a pattern is declared only if the patterns agree, because they have lost their flags. */
+/** A pattern has lost its flags, so it is not tested. With several patterns, a member may therefore have any type. */
 function memberOf(branch: JsonSchema, name: string | number): unknown {
   if (typesOf(branch) === null) return true;
   if (typeof name === "number") return listOf(branch["prefixItems"])[name] ?? branch["items"];

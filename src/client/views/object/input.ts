@@ -12,6 +12,9 @@ import { valueFor } from "./values.ts";
 
 type Plain = Record<string, unknown>;
 
+/** V8 holds a larger object as a hash table, which it spreads several times slower than it fills one. */
+const spreadMembersMax = 16;
+
 export class Input {
   readonly document: Mapping;
   /** Never handed out, because a schema or its caller may change what it gets. */
@@ -98,14 +101,17 @@ function pathsOf(items: readonly KeyValue[]): ReadonlySet<string> {
   return paths;
 }
 
-function copyOf(value: object): unknown {
-  if (Array.isArray(value))
-    return value.map((item: unknown) => (typeof item === "object" && item ? copyOf(item) : item));
+function copyOf(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyOf);
   if (value instanceof Date || value instanceof Uint8Array) return structuredClone(value);
-  const copy: Plain = { ...value };
-  for (const name in copy) {
-    const member = copy[name];
-    if (typeof member === "object" && member !== null) copy[name] = copyOf(member);
+  const names = Object.keys(value);
+  if (names.length > spreadMembersMax) {
+    const wide = Object.create(null) as Plain;
+    for (const name of names) wide[name] = copyOf((value as Plain)[name]);
+    return Object.setPrototypeOf(wide, Object.prototype);
   }
+  const copy: Plain = { ...value };
+  for (const name in copy) if (typeof copy[name] === "object") copy[name] = copyOf(copy[name]);
   return copy;
 }

@@ -4,17 +4,16 @@ import type { Declared } from "./declared_types.ts";
 
 /** `exists` tells whether a full key, or a folder of that name, is stored. */
 export function dividerFor(root: Declared, exists: (key: string) => boolean): Divider {
-  return (leaf, folder, path) => {
+  return (leaf, folder, rest) => {
     const names: string[] = [];
     let declared = folder.reduce((outer, name) => outer.member(name), root);
-    for (let rest = path; rest.includes("/");) {
+    while (rest.includes("/")) {
       const name = firstName(leaf, rest, declared, exists);
-      if (name === rest) return [...names, name];
+      if (name === rest) break;
       names.push(name);
       [declared, rest] = [declared.member(name), rest.slice(name.length + 1)];
-      path = rest;
     }
-    return [...names, path];
+    return [...names, rest];
   };
 }
 
