@@ -2,7 +2,7 @@
 import * as fc from "fast-check";
 
 export type Shape =
-  | { readonly kind: "string" | "number" | "boolean" }
+  | { readonly kind: "string" | "number" | "boolean" | "unknown" }
   | { readonly kind: "literal"; readonly value: string | number | boolean }
   | { readonly kind: "list" | "record" | "optional" | "nullable"; readonly of: Shape }
   /** `fallback` replaces an invalid value, or as a default, a missing value. */
@@ -12,7 +12,7 @@ export type Shape =
   | { readonly kind: "union"; readonly branches: readonly Shape[]; readonly isDiscriminated: boolean };
 
 const spellings = '01234 123456 4 -0 1.10 1e3 0x1F true false True null ~ .inf [1] [] {} {"a":1} 2027-01-05 db1 é';
-const texts = fc.constantFrom("", " 4", "12345678901234567890", ...spellings.split(" "));
+export const texts = fc.constantFrom("", " 4", "12345678901234567890", ...spellings.split(" "));
 const numbers = fc.oneof(fc.integer({ min: -3, max: 70_000 }), fc.constantFrom(0.5, 1e21, 1e-7, 2 ** 53));
 const names = fc.constantFrom("a", "b", "port", "0", "x.y", "ü");
 
@@ -79,7 +79,7 @@ function valuesOf(shape: Shape): fc.Arbitrary<unknown> {
   }
 }
 
-/** An apply stores nothing for a folder of nulls, so no schema could restore such an entry of a record. */
+/** An apply that records no types stores nothing for a folder of nulls, so no schema could restore such an entry of a record. */
 function losesEntry(shape: Shape, value: unknown): boolean {
   if (shape.kind === "union")
     return shape.branches.some((one) => one.members.tag.value === value.tag && losesEntry(one, value));
