@@ -104,6 +104,7 @@ import { pageKeysMax, pagesOf } from "../lib/pages.ts";
 import { onAbort } from "../lib/signals.ts";
 import type { ContextKeeper } from "./context/keeper.ts";
 import { hideFields } from "../lib/hidden_fields.ts";
+import { rangeOfKey } from "../lib/key_order.ts";
 
 const timeoutMsDefault = 5000;
 /** An empty range. */
@@ -223,7 +224,7 @@ export class Client {
   /** Reads a key. Returns null if the key does not exist. */
   async get(key: Bytes, options: ReadOptions = {}): Promise<KeyValue | null> {
     this.checkOptions("get", options);
-    if (options.at !== undefined) return this.get(key, await this.pinned(options));
+    if (options.at !== undefined) return this.get(key, await this.pinned(options, rangeOfKey(bytesOf(key))));
     const { consistency = "linearizable", revision } = options;
     return await this.run(getOperation(bytesOf(key), { consistency, revision: checkedRevision(revision) }), options);
   }
@@ -318,7 +319,7 @@ export class Client {
   /** Reads one page of a range, with keys in byte order. */
   async range(selection: Selection, options: RangeOptions = {}): Promise<RangePage> {
     this.checkOptions("range", options);
-    if (options.at !== undefined) return this.range(selection, await this.pinned(options));
+    if (options.at !== undefined) return this.range(selection, await this.pinned(options, rangeOf(selection)));
     const { keysOnly = false, consistency = "linearizable" } = options;
     const revision = checkedRevision(options.revision);
     const query = { ...rangeOf(selection), limit: checkedLimit(options.limit), keysOnly, revision };
@@ -332,7 +333,7 @@ export class Client {
     this.checkOptions("range", options, "scan");
     const { start, end } = rangeOf(selection);
     const { timeoutMs, signal, consistency, keysOnly, search, limit = pageSize(pageKeysMax) } = options;
-    const { revision } = options.at === undefined ? options : await this.pinned(options);
+    const { revision } = options.at === undefined ? options : await this.pinned(options, { start, end });
     const pin = HistoryPin.of(options) ?? new HistoryPin();
     const pages = pagesOf({ start, revision }, (page) => {
       const read = { timeoutMs, signal, consistency, keysOnly, search, limit, revision: page.revision ?? undefined };
@@ -535,19 +536,19 @@ export class Client {
   }
 
   /** Replaces `at` by its revision, and the timeout by the time that is left. @internal */
-  async pinned<Options extends ReadOptions>(options: Options): Promise<Options> {
+  async pinned<Options extends ReadOptions>(options: Options, range: KeyRange): Promise<Options> {
     const { at, timeoutMs = this.timeoutMs } = options;
     if (at === undefined) return options;
     if (options.revision !== undefined) throw invalidCall("Cannot read: at and revision are mutually exclusive");
     const deadline = this.clock.now() + timeoutMs;
-    const revision = await this.revisionAt(at, options);
+    const revision = await this.revisionAt(at, options, range);
     return { ...options, at: undefined, revision, timeoutMs: Math.max(1, deadline - this.clock.now()) };
   }
 
-  private revisionAt(at: Date | string, options: ReadOptions): Promise<number> {
+  private revisionAt(at: Date | string, options: ReadOptions, range?: KeyRange): Promise<number> {
     const { consistency = "linearizable" } = options;
     const moment = momentOf(at, this.httpOptions.platform.wallTime());
-    return this.overHttp(options, async (http) => (await revisionAt(http, { moment, consistency })).revision);
+    return this.overHttp(options, async (http) => (await revisionAt(http, { moment, consistency, range })).revision);
   }
 
   /**

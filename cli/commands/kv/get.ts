@@ -9,6 +9,7 @@ import { argumentBytes } from "../../input/argument_bytes.ts";
 import { jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { getKey } from "../../../src/client/http/kv_requests.ts";
 import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
+import { rangeOfKey } from "../../../src/lib/key_order.ts";
 import { kvCommand } from "./hints.ts";
 import { list } from "./ls.ts";
 import { prefixWithKeys } from "./lookup.ts";
@@ -38,7 +39,7 @@ export async function get(typed: RequestOf<"kv get">, context: Context): Promise
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "get" });
   const { key: text, consistency, keyEncoding } = request;
   const readAt = (options: readonly (string | number)[]): SuggestedCommand => kvCommand("get", request, options);
-  const { revision } = await chosenRevision(request, { subcommand: "get", readAt }, context);
+  const { revision } = await chosenRevision(request, { subcommand: "get", readAt, range: rangeOfKey(key) }, context);
   const fallback =
     request.default === undefined
       ? null

@@ -30,7 +30,8 @@ export async function list(typed: LsRequest, context: Context): Promise<void> {
   if (typed.values && typed.keysOnly) throw usageError("kv ls", "--values and --keys-only are mutually exclusive");
   const readAt = (options: readonly (string | number)[]): SuggestedCommand =>
     kvCommand("ls", typed, [...(typed.values ? ["--values"] : []), ...searchWords(typed.search), ...options]);
-  const request = { ...typed, rev: (await chosenRevision(typed, { subcommand: "ls", readAt }, context)).revision };
+  const command = { subcommand: "ls", readAt, range: rangeFromOptions(typed, "ls") };
+  const request = { ...typed, rev: (await chosenRevision(typed, command, context)).revision };
   if (request.count) return count(request, context);
   const { mode } = context.output;
   const keysOnly = mode === "table" ? !request.values : request.keysOnly;

@@ -275,9 +275,9 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
     const hint = ["to see the changes of the last ten minutes: ", readAt(["--at", "10m"])];
     throw usageError(`kv ${subcommand}`, "a range needs --at or --rev", hint);
   }
-  const { revision: older, time: fromTime } = await chosenRevision(request, { subcommand, readAt }, context);
+  const { revision: older, time: fromTime } = await chosenRevision(request, { subcommand, readAt, range }, context);
   const end = typeof request.until === "object" ? { rev: undefined, at: request.until } : { rev: request.until };
-  const { revision: newer, time: untilTime } = await chosenRevision(end, { subcommand, readAt }, context);
+  const { revision: newer, time: untilTime } = await chosenRevision(end, { subcommand, readAt, range }, context);
   if ((older ?? 0) > (newer ?? Infinity))
     throw usageError(`kv ${subcommand}`, `--until is older than ${request.at === undefined ? "--rev" : "--at"}`);
   const until = newer ?? (await client.revision());

@@ -8,6 +8,7 @@ import type { Consistency } from "../../../src/client/operation.ts";
 import { withTimesAs } from "../../../src/lib/message_text.ts";
 import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
 import { instantOf, type Moment } from "../../../src/lib/moment.ts";
+import type { KeyRange } from "../../../src/wire/mod.ts";
 import type { TypedMoment } from "./time_options.ts";
 
 export interface RevisionChoice {
@@ -30,6 +31,8 @@ export async function chosenRevision(
   { rev, at, consistency = "linearizable" }: RevisionChoice,
   command: {
     readonly subcommand: string;
+    /** The keys that the command reads. */
+    readonly range?: KeyRange | null;
     readonly readAt: (options: readonly (string | number)[]) => SuggestedCommand;
   },
   context: Context,
@@ -37,7 +40,7 @@ export async function chosenRevision(
   if (at === undefined) return { revision: rev };
   if (rev !== undefined) throw usageError(`kv ${command.subcommand}`, "--at and --rev are mutually exclusive");
   try {
-    const { revision, timeMs } = await revisionAt(clientOf(context), { moment: at, consistency });
+    const { revision, timeMs } = await revisionAt(clientOf(context), { moment: at, consistency, range: command.range });
     return { revision, time: localTimeText(timeMs) };
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "TIME_UNKNOWN") throw error;

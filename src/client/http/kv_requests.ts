@@ -8,6 +8,7 @@ import type { Json, QueryInput, ResponseBody, RouteInput } from "../../api/types
 import { ProaError } from "../../lib/errors.ts";
 import { displayKey, percentDecode } from "../../lib/key_text.ts";
 import { type Moment, momentText } from "../../lib/moment.ts";
+import type { KeyRange } from "../../wire/mod.ts";
 import type { Consistency } from "../operation.ts";
 import type { HttpClient } from "./client.ts";
 import { jsonBody, malformedResponse } from "./response_fields.ts";
@@ -97,19 +98,28 @@ export async function rangeHistory(
   )) as unknown as Json<"rangeHistory">;
 }
 
-/** The revision that the store had at `moment`, and the instant that the node resolved. Throws TIME_UNKNOWN. */
+/**
+ * The revision that the store had at `moment`, and the instant that the node resolved. Before the history begins, a
+ * deployed prefix may still know a revision for `range`. Throws TIME_UNKNOWN.
+ */
 export async function revisionAt(
   client: HttpClient,
-  { moment, consistency }: { readonly moment: Moment; readonly consistency: Consistency },
+  {
+    moment,
+    consistency,
+    range,
+  }: { readonly moment: Moment; readonly consistency: Consistency; readonly range?: KeyRange | null | undefined },
 ): Promise<{ readonly revision: number; readonly timeMs: number }> {
   const noKey = Uint8Array.of(0); // an empty range needs no permission
-  const query = { start: noKey, end: noKey, consistency, at: momentText(moment) };
-  const { at_revision: revision, at_time: time } = await callKeyRoute(
-    client,
-    "GET /v1/kv",
-    { query },
-    "read at a time",
-  );
+  const read = (keys: KeyRange) => {
+    const query = { ...keys, limit: 1, keys_only: true, consistency, at: momentText(moment) };
+    return callKeyRoute(client, "GET /v1/kv", { query }, "read at a time");
+  };
+  const { at_revision: revision, at_time: time } = await read({ start: noKey, end: noKey }).catch((error: unknown) => {
+    if (range && error instanceof ProaError && error.code === "TIME_UNKNOWN" && error.reason === undefined)
+      return read(range);
+    throw error;
+  });
   if (revision === undefined || time === undefined)
     throw new ProaError("INTERNAL", "Cannot read at a time: the response lacks at_revision or at_time");
   return { revision, timeMs: Date.parse(time) };

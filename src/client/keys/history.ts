@@ -6,6 +6,8 @@ import type { Json, QueryInput } from "../../api/types.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { bytesOfJson } from "../../lib/key_text.ts";
 import { momentText } from "../../lib/moment.ts";
+import { rangeOfKey } from "../../lib/key_order.ts";
+import type { KeyRange } from "../../wire/mod.ts";
 import { checkedLimit, checkedRevision, typeName, unknownFieldError } from "../arguments.ts";
 import type { OptionCheck } from "../options.ts";
 import type { CallOptions, HistoryOptions, RangeHistoryOptions, WatchSelection } from "../calls.ts";
@@ -66,7 +68,7 @@ export async function readHistory(
       throw invalidCall("Cannot read the history: skip needs below, as in the previous page's next");
     const range = rangeToWatch(selected);
     return ports.overHttp(options, async (http) => {
-      const query = await queryOf(http, options, ports.wallTime());
+      const query = await queryOf(http, options, { nowMs: ports.wallTime(), range });
       const skip = query.below === options.below && options.skip !== 0 ? options.skip : undefined;
       return rangePageOf(await rangeHistory(http, { ...query, ...range, skip, values: options.values }));
     });
@@ -78,7 +80,13 @@ export async function readHistory(
   const operation = historyOperation(page, consistency);
   if (times !== true && (author ?? after ?? since ?? at) === undefined) return ports.run(operation, options);
   return ports.overHttp(options, async (http) =>
-    keyPageOf(key, await keyHistory(http, { ...(await queryOf(http, options, ports.wallTime())), key })),
+    keyPageOf(
+      key,
+      await keyHistory(http, {
+        ...(await queryOf(http, options, { nowMs: ports.wallTime(), range: rangeOfKey(key) })),
+        key,
+      }),
+    ),
   );
 }
 
@@ -89,7 +97,7 @@ function isSelection(selected: Bytes | WatchSelection): selected is WatchSelecti
 async function queryOf(
   http: HttpClient,
   options: HistoryOptions,
-  nowMs: number,
+  { nowMs, range }: { readonly nowMs: number; readonly range: KeyRange },
 ): Promise<QueryInput<"GET /v1/history">> {
   const { consistency = "linearizable", author, since, at } = options;
   if (author === "") throw invalidCall("Cannot read the history: author is empty");
@@ -102,7 +110,7 @@ async function queryOf(
     since: since === undefined ? null : momentText(momentOf(since, nowMs, "since")),
   };
   if (at === undefined) return query;
-  const { revision } = await revisionAt(http, { moment: momentOf(at, nowMs), consistency });
+  const { revision } = await revisionAt(http, { moment: momentOf(at, nowMs), consistency, range });
   return { ...query, below: Math.min(query.below ?? Infinity, revision + 1) };
 }
 

@@ -6,7 +6,7 @@ import { pageKeysMax, pagesOf } from "../../lib/pages.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
 import { type KeyType, sameKeyType } from "../../lib/value_types.ts";
-import { keyText } from "../../wire/mod.ts";
+import { type KeyRange, keyText } from "../../wire/mod.ts";
 import type { CallOptions, OperationRunner, RangeOptions, ReadOptions, WatchOptions } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
@@ -22,7 +22,7 @@ import { isTransient } from "./watch.ts";
 /** The calls of a client that this module needs. */
 export interface TypedStore extends Pick<KeyStore, "watch">, OperationRunner {
   range(selection: Selection, options?: RangeOptions): Promise<RangePage>;
-  pinned(options: ReadOptions): Promise<ReadOptions>;
+  pinned(options: ReadOptions, range: KeyRange): Promise<ReadOptions>;
 }
 
 /** The keys of a prefix and their types at one revision. */
@@ -44,7 +44,7 @@ export async function readTypedKeys(store: TypedStore, prefix: Bytes, options: R
   const { timeoutMs, signal, consistency } = options;
   const limits = (HistoryPin.of(options) ?? new HistoryPin()).add({ timeoutMs, signal, consistency });
   const range = rangeOf({ prefix });
-  let revision = (await store.pinned(options)).revision;
+  let revision = (await store.pinned(options, range)).revision;
   const items: KeyValue[] = [];
   for await (const page of pagesOf({ start: range.start }, ({ start }) => {
     const selection = { start, ...(range.end && { end: range.end }) };
