@@ -11,15 +11,16 @@ export class OutOfServiceError extends ProaError {
   }
 }
 
-export function capacityError(alarm: Alarm): ProaError {
+/** `hasKeptValues`: whether deployed prefixes of the space keep replaced values, which no compaction drops. */
+export function capacityError(alarm: Alarm, { hasKeptValues }: { readonly hasKeptValues: boolean }): ProaError {
   const { kind, message } = alarm;
   return new ProaError("QUOTA_EXCEEDED", `Cannot write (alarm ${kind}): ${message}`, {
     reason: alarm.cause,
-    hint: capacityHint(alarm),
+    hint: capacityHint(alarm, hasKeptValues),
   });
 }
 
-function capacityHint(alarm: Alarm): Hint {
+function capacityHint(alarm: Alarm, hasKeptValues: boolean): Hint {
   const { cause } = alarm;
   if (cause === "manual_alarm") return "raise the quota if it was exceeded, and run etcdctl alarm disarm";
   const memoryRemedy = cause === "key_names_too_large" ? "move keys to another space" : "raise the memory limit";
@@ -30,5 +31,6 @@ function capacityHint(alarm: Alarm): Hint {
     data === "keys"
       ? `delete keys or ${remedy}; the alarm then clears automatically, or, if automatic compaction is off, after: `
       : `wait until the leader has dropped the oldest history; if automatic compaction is off, ${remedy}, or run: `;
-  return [advice, proa`cluster compact`];
+  const lowering = ["; earlier deployments keep their values until: ", proa`cluster set history_deployments=0`];
+  return [advice, proa`cluster compact`, ...(data === "keys" && hasKeptValues ? lowering : [])];
 }

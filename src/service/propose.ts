@@ -64,7 +64,7 @@ export class Proposer {
     const { group, body, count, inFrame, isFromLeader } = request;
     const { node, access } = this.options;
     const alarm = node.health.blocking(group, body);
-    if (alarm !== null) return capacityError(alarm);
+    if (alarm !== null) return capacityError(alarm, { hasKeptValues: node.view(group).keptBytes > 0 });
     const wait = this.valueWaits.check(request);
     if (wait !== null) return wait;
     const { rules } = access;
@@ -216,16 +216,22 @@ function scanCostError(): ProaError {
 function* quotaError({ node, group }: ServedGroup, commands: Uint8Array): Steps<ProaError | null> {
   const growth = yield* node.growthBy(group, commands);
   const space = node.spaces.byId(group);
-  const { bytes } = node.view(group);
+  const { bytes, keptBytes } = node.view(group);
   if (space === null || space.quotaBytes === 0 || growth <= 0 || bytes + growth <= space.quotaBytes) return null;
   const { name, quotaBytes } = space;
   // Commands store less than their own length. Longer commands may not fit even into an empty space.
   const deletion = commands.length <= quotaBytes ? ["delete keys: ", proa`kv del --space ${name} KEY`, ", or "] : [];
+  const erasure = [
+    `earlier deployments and the writes between them take ${keptBytes} bytes; discard them: `,
+    proa`cluster compact --erase --space ${name}`,
+    ", or ",
+  ];
   return new ProaError(
     "QUOTA_EXCEEDED",
     `Cannot write: it adds ${growth} bytes, and the space ${name} has ${bytes} of its quota of ${quotaBytes}`,
     {
       hint: [
+        ...(keptBytes > 0 && deletion.length > 0 ? erasure : []),
         ...deletion,
         "raise the quota: ",
         proa`space set ${name} --quota ${suggestedQuota(quotaBytes, bytes + growth)}`,

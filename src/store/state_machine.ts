@@ -109,8 +109,11 @@ export interface KeyValueStore {
   readonly responses: Pick<Sessions, "bytes" | "evictionToFit">;
   /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
-  /** The fields `data` and `history` of {@link memory}, which is too expensive for each request. */
+  /** What a quota counts: the live keys and values, their types, and {@link keptBytes}. */
   readonly dataBytes: number;
+  /** The replaced keys and values that deployed prefixes keep. */
+  readonly keptBytes: number;
+  /** The field `history` of {@link memory}, which is too expensive for each request. */
   readonly historyBytes: number;
   /** The changes of keys since the store was created or loaded. For metrics only: replicas differ in them. */
   readonly changeCounts: Readonly<Record<"puts" | "deletes" | "leasedDeletes", number>>;

@@ -181,6 +181,10 @@ export class Store implements KeyValueStore {
     return (this.restoring ?? this.state).keys.quotaBytes;
   }
 
+  get keptBytes(): number {
+    return this.state.keys.past.kept.replacedBytes;
+  }
+
   get historyBytes(): number {
     return (this.restoring ?? this.state).keys.history.bytes;
   }

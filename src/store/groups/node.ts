@@ -237,6 +237,7 @@ export class Node implements NodeService {
       awaitsRefill: raft.view.floor !== null,
       level: store.level,
       bytes: store.dataBytes,
+      keptBytes: store.keptBytes,
       historyBytes: store.historyBytes,
     };
   }

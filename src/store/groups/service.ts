@@ -202,8 +202,9 @@ export interface GroupView {
   readonly level: number;
   /** The size of the versions that a compaction could drop. */
   readonly historyBytes: number;
-  /** The total size of the keys and values. */
+  /** What a quota counts, and the part of it that only the past of deployed prefixes needs. */
   readonly bytes: number;
+  readonly keptBytes: number;
 }
 
 /** The counters and timings of one group, for `GET /metrics`. For the node's state, see status.ts. */

@@ -23,7 +23,7 @@ function findingsOf(alarms: readonly object[], more: object = {}, file_systems?:
 /** The doctor's line and the hint of a rejected write. */
 function adviceOn(alarm): readonly string[] {
   const [{ message, command }] = findingsOf([alarm]);
-  return [`${message} → ${hintText(command)}`, hintText(capacityError(alarm).hint)];
+  return [`${message} → ${hintText(command)}`, hintText(capacityError(alarm, { hasKeptValues: false }).hint)];
 }
 
 const destructive = /delete keys|kv del|cluster compact/;
