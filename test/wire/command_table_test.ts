@@ -153,6 +153,7 @@ const samples: Record<wire.CommandKind, readonly (readonly [(writer: ByteWriter)
     ],
   ],
   deployment: [[(w) => wire.writeDeployment(w, { prefix: key, restores: 3 }), "1b000000000900000000000000036b"]],
+  erase: [[(w) => wire.writeErase(w, 5), "1c00000000080000000000000005"]],
 };
 
 /** The first sample of each kind that a payload can hold. */
@@ -258,6 +259,7 @@ test("proa log describes every command", () => {
     "evict responses up to number 5",
     'author "ada"',
     "seal the space for its removal",
+    "erase kept deployments up to revision 5",
   ]);
 });
 

@@ -60,6 +60,8 @@ export class Journal {
   private readonly edits: EditWithVersions[] = [];
   private editBytes = 0;
   private readonly editsHash = new StateHash();
+  /** Every edit changes the hash, but few change the deployments. */
+  private hashed = { deployments: this.deployments, hash: hashOfNumbers([]) };
 
   constructor(
     readonly prefix: Uint8Array,
@@ -130,10 +132,10 @@ export class Journal {
     this.deployments = [...this.deployments, { ...origin, number: ++this.lastNumber, isRollback: false }];
   }
 
-  /** Ignores the rollback to a deployment that is not kept. */
+  /** Ignores a number that was never given. The undo of a deployment can return to a number that it has evicted. */
   addRollback(rollback: Omit<KeptDeployment, "isRollback">): void {
     const { deployments } = this;
-    if (!deployments.some(({ number, isRollback }) => number === rollback.number && !isRollback)) return;
+    if (rollback.number > this.lastNumber) return;
     const evicted = deployments.filter(({ isRollback }) => isRollback).at(-rollbacksMax);
     this.deployments = [...deployments.filter((one) => one !== evicted), { ...rollback, isRollback: true }];
   }
@@ -191,10 +193,9 @@ export class Journal {
   }
 
   hash(): RecordHash {
-    const deployments = this.deployments.flatMap(({ number, isRollback, revision, second, author, message }) => {
-      const texts = crc32(utf8.encode(`${author}\0${message}`));
-      return [number, Number(isRollback), revision, second ?? 0, texts];
-    });
+    if (this.hashed.deployments !== this.deployments)
+      this.hashed = { deployments: this.deployments, hash: hashOfNumbers(this.deployments.flatMap(numbersOf)) };
+    const deployments = [this.hashed.hash.hashHigh, this.hashed.hash.hashLow];
     const gaps = this.gaps.flatMap(({ from, to }) => [from, to === Infinity ? 0 : to]);
     const head = [crc32(this.prefix), this.floor, this.lastNumber, ...this.editsHash.numbers()];
     return hashOfNumbers([...head, ...deployments, ...gaps]);
@@ -209,4 +210,8 @@ export class Journal {
 
 function hashOfEdit({ revision, second, bytes }: Edit): RecordHash {
   return hashOfNumbers([revision, second ?? 0, bytes]);
+}
+
+function numbersOf({ number, isRollback, revision, second, author, message }: KeptDeployment): readonly number[] {
+  return [number, Number(isRollback), revision, second ?? 0, crc32(utf8.encode(`${author}\0${message}`))];
 }

@@ -101,12 +101,15 @@ export class Past {
   *record(budget: WorkBudget, deployment: Deployment | null = null): SlicedWork {
     const { history, versions, table, revision, times } = this.keys;
     const { rows } = versions;
+    if (this.isEmpty && deployment === null) return;
     const second = times.secondOf(revision);
     const deployed = deployment === null || deployment.keptMax === 0 ? null : this.addDeployment(deployment, second);
     if (this.isEmpty) return;
     const numbered = deployment?.restores === 0 ? deployed : null;
     const edits = new Map<Journal, { bytes: number; readonly written: KeptVersion[] }>();
-    const first = history.firstFrom(revision);
+    // Most revisions have one change, which needs no search.
+    const isSingle = history.length === 1 || rows.modRevision(history.at(history.length - 2)) < revision;
+    const first = isSingle ? history.length - 1 : history.firstFrom(revision);
     for (let offset = first; offset < history.length; offset++) {
       if (budget.spendAndCheck(1)) yield;
       const change = history.at(offset);
@@ -256,6 +259,7 @@ export class Past {
     const { kept } = this;
     for (let step = journal.mergeExcess(); step !== null; step = journal.mergeExcess()) {
       mark("past: edit merged");
+      this.changed.add(journal); // it may have been measured between two slices
       for (const { key, revision } of step.merged) {
         this.prune(key, kept.positionAt(key, revision));
         if (budget.spendAndCheck(recordCost)) yield;

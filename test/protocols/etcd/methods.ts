@@ -44,6 +44,7 @@ export const methods = {
   "Lease/LeaseTimeToLive": [cluster.LeaseTimeToLiveRequest, cluster.LeaseTimeToLiveResponse],
   "Lock/Lock": [cluster.LockRequest, cluster.LockResponse],
   "Lock/Unlock": [cluster.UnlockRequest, kv.HeaderOnlyResponse],
+  "Maintenance/Defragment": [kv.EmptyMessage, kv.HeaderOnlyResponse],
   "Maintenance/HashKV": [cluster.HashKVRequest, cluster.HashKVResponse],
   "Maintenance/MoveLeader": [cluster.MoveLeaderRequest, kv.HeaderOnlyResponse],
   "Maintenance/Snapshot": [kv.EmptyMessage, cluster.SnapshotResponse],
