@@ -1,8 +1,11 @@
 /** `view.object` on generated schemas. test/runtime/client/object_test.ts has the examples, which run on every runtime. */
 import { expect, test } from "bun:test";
+import { type } from "arktype";
 import * as fc from "fast-check";
+import * as v from "valibot";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
-import { get, undeclared, withClient } from "../runtime/client/typed_reads.ts";
+import { rejection } from "../helpers/errors.ts";
+import { get, putTexts, undeclared, withClient } from "../runtime/client/typed_reads.ts";
 import { configurations, configurationsWithSlashes } from "./generated_objects.ts";
 import { libraries } from "./schema_libraries.ts";
 
@@ -29,4 +32,27 @@ test("without recorded types, the declared types restore the applied object", ()
         expect(await get(client, schemaOf(shape)), name).toEqual(value);
     });
     await fc.assert(property, runs);
+  }));
+
+test("the errors of every library name the key, hide the value, and advise quotes for a number", () =>
+  withClient(async (client) => {
+    await client.apply("app/", { pin: 123456, size: "hunter2", tls: ["hunter3"] });
+    const members = { pin: { kind: "string" }, size: { kind: "number" }, tls: { kind: "boolean" } };
+    for (const schemaOf of Object.values(libraries)) {
+      const { message } = await rejection(get(client, schemaOf({ kind: "object", members, isStrict: true })));
+      expect(message).toMatch(/^Invalid value of app\/pin: [^;]*put quotes around[^;]*; app\/size: [^;]*; app\/tls: /);
+      expect(message).not.toMatch(/123456|hunter/);
+    }
+  }));
+
+test("Valibot and ArkType declare big integers, dates, and the input of a conversion", () =>
+  withClient(async (client) => {
+    await putTexts(client, { id: "7", day: "2027-01-05", on: "true" });
+    const isOn = (text: unknown) => text === "true";
+    const schemas = [
+      v.object({ id: v.bigint(), day: v.date(), on: v.pipe(v.unknown(), v.transform(isOn), v.boolean()) }),
+      type({ id: "bigint", day: "Date", on: type("unknown").pipe(isOn, type("boolean")) }),
+    ];
+    for (const schema of schemas)
+      expect(await get(client, schema)).toEqual({ id: 7n, day: new Date("2027-01-05"), on: true });
   }));

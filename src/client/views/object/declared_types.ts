@@ -98,7 +98,7 @@ function targetOf(reference: string, root: unknown): unknown {
 function typesOf(branch: JsonSchema): readonly string[] | null {
   const type = branch[inputKeyword] ?? branch["type"];
   if (type === undefined) return constantsOf(branch)?.map((value) => (value === null ? "null" : typeof value)) ?? null;
-  return [type].flat().map((name) => (name === "integer" ? "number" : String(name)));
+  return listOf([type].flat()).map((name) => (name === "integer" ? "number" : String(name)));
 }
 
 /** A pattern has lost its flags, so it is not tested. With several patterns, a member may therefore have any type. */

@@ -63,7 +63,7 @@ function textsOf(node: Mapping | Leaf | undefined, value: unknown): readonly str
     if (typeof one === "string") texts.push(one, JSON.stringify(one).slice(1, -1));
     else if (/number|bigint|boolean/.test(typeof one)) texts.push(String(one));
     else if (one instanceof Map)
-      for (const member of one.values()) found.add(member instanceof Map ? member : member.text);
+      for (const member of (one as Mapping).values()) found.add(member instanceof Map ? member : member.text);
     else if (one === node) found.add((node as Leaf | undefined)?.text);
     else if (!ArrayBuffer.isView(one)) for (const member of Object.values(one ?? {})) found.add(member);
   }
