@@ -1,6 +1,7 @@
 /** Reads and follows the keys of a prefix together with their recorded types. `documentOf` turns them into a document. */
 import { assert } from "../../lib/assert.ts";
 import { isInDocument, type TypedKeys } from "../../lib/document.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { compareBytes } from "../../lib/key_order.ts";
 import { pageKeysMax, pagesOf } from "../../lib/pages.ts";
 import { pageSize } from "../../lib/simulation.ts";
@@ -16,8 +17,7 @@ import { rangeOf, type Selection } from "../keys/selection.ts";
 import { readTypes, type RecordedTypes } from "../keys/types.ts";
 import { backoffMs } from "../retry.ts";
 import type { ClientClock } from "../rpc/router.ts";
-import { mirrorEvents } from "./mirror.ts";
-import { isTransient } from "./watch.ts";
+import { isOutage, mirrorEvents } from "./mirror.ts";
 
 /** The calls of a client that this module needs. */
 export interface TypedStore extends Pick<KeyStore, "watch">, OperationRunner {
@@ -77,7 +77,8 @@ export async function* followTypedKeys(
       try {
         return await readTypes(store, rangeOf({ prefix }), { revision, since }, pin.add({ signal }));
       } catch (error) {
-        if (signal?.aborted === true || !isTransient(error) || copy.revision === 0) throw error;
+        if (signal?.aborted === true || copy.revision === 0 || !(error instanceof ProaError && isOutage(error)))
+          throw error;
         await pause(clock, backoffMs(tries), { signal });
       }
     }

@@ -413,3 +413,35 @@ test("after each put, follow gives what get gives, although the schema changes i
     }
     await states.return();
   }));
+
+test("follow outlasts an outage between a change and the read of its types, and ends when the client is closed", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, cluster, world }) => {
+    await client.apply("app/", { size: 1 });
+    const states = client.prefix("app/").object(z.unknown()).follow();
+    await states.next();
+    const run = client.run.bind(client);
+    /** Stops the node just before the next read of types, and lets that read fail several times. */
+    const nextInOutage = async () => {
+      const stopped = Promise.withResolvers();
+      client.run = (operation, options) => {
+        if (operation.kind === "read") {
+          client.run = run;
+          cluster.kill(1);
+          stopped.resolve();
+        }
+        return run(operation, options);
+      };
+      const next = states.next().catch((error) => error);
+      await stopped.promise;
+      await world.sleep(60_000);
+      return { next };
+    };
+    await client.put("app/size", "2");
+    const first = await nextInOutage();
+    cluster.start(1);
+    expect((await first.next).value).toEqual({ size: 2 });
+    await client.put("app/size", "3");
+    const second = await nextInOutage();
+    client.close();
+    expect((await second.next).code).toBe("STOPPING");
+  }));
