@@ -168,6 +168,12 @@ test("the queries for the last write of a key and for the queue of a lock keep t
   const key = Uint8Array.of(98);
   const samples = [
     ["1d00000009000000000000000762", { kind: "lastWrite", revision: 7, key }],
+    ["200000001600000000000000070000000000000002000161000163", { kind: "types", revision: 7, since: 2, ...range }],
+    ["2100000006000161000163", { kind: "deployments", ...range }],
+    [
+      "220000001600000000000000070000000000000009000161000163",
+      { kind: "keptRevisionAt", second: 7, horizon: 9, ...range },
+    ],
     [
       "1e0000002200000000000000070100000000000000020000000000000005000301000161000163",
       {

@@ -27,6 +27,8 @@ export type { ImageSink, ImageSource, ReadStatus, ReadOptions };
 export interface StoreMemory {
   /** The live keys and their values, their types, and the compacted versions that deployed prefixes keep. */
   readonly data: number;
+  /** What a quota counts. Unlike `data`, it includes a kept value while the history has it too. */
+  readonly quota: number;
   /** The memory that holds values, including cached ones. */
   readonly values: number;
   /** The part of `data` and `history` that is, or can be moved to, disk. 0 below feature level 7. */

@@ -200,6 +200,7 @@ export class Store implements KeyValueStore {
     const { viewCount, viewed } = this.state.keys.viewUsage;
     return {
       data: dataBytes,
+      quota: keys.quotaBytes,
       history: history.bytes,
       pinnedData: dataBytes - (large === null ? 0 : largeDataBytes) + indexBytes,
       pinnedHistory: history.bytes - (large === null ? 0 : history.largeBytes),

@@ -145,6 +145,24 @@ test("a backup of feature level 10 has the revisions of an epoch, and reserves n
     await cluster.exits(0, "space create gone");
   }));
 
+// Of three deployments, two are kept. `workers` was deleted by hand, and after a compaction, deployment 2 was restored.
+test.each([
+  ["a checkpoint", "deployments.tar.gz"],
+  ["a backup", "deployments.snapshot"],
+])("%s of format 22 has the types and the kept deployments", (_, file) =>
+  withSample(single(`level_10/${file}`), async (cluster) => {
+    const client = cluster.client();
+    expect(await client.deployments("app/")).toMatchObject([
+      { number: 3, status: "rolled_back", message: "release 3", timeMs: Date.parse("2027-01-10T02:14:32Z") },
+      { number: 2, status: "current", message: "release 2" },
+    ]);
+    expect((await client.history({ prefix: "app/" })).revisions[1]).toMatchObject({ revision: 5, message: "by hand" });
+    await client.rollback("app/", { deployment: 3 });
+    expect(await cluster.read("/v1/kv/app/certificate")).toBe("3".repeat(1000));
+    await expect(client.put("app/workers", "many")).rejects.toThrow("number");
+  }),
+);
+
 // 0.7.0 has listed the first two certificates, and a client has claimed the second. The third was renewed once.
 test("a backup of feature level 10 has the keys, the renewals and the machines of its certificates", async () => {
   const source = { path: samplePath("level_10/certificates.snapshot"), name: "the sample", identities: [] };
