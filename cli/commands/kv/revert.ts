@@ -330,15 +330,19 @@ async function isPrefixOnly(client: Client, key: Uint8Array, revisions: readonly
   return false;
 }
 
-/** The revision before the latest change of a key. An apply that has only adopted the value is no change. */
+/** The revision before the latest change of a key. An apply that has only written the same value and type again is no change. */
 async function previousRevision(client: Client, key: Uint8Array, until: number, request: SpanRequest): Promise<number> {
-  const [latest, earlier] = (await client.history(key, { below: until + 1, limit: 2 })).versions;
-  if (latest?.item && earlier?.item && Buffer.compare(latest.item.value, earlier.item.value) === 0) {
+  for (let below = until + 1; ;) {
+    const [latest, earlier] = (await client.history(key, { below, limit: 2 })).versions;
+    if (latest === undefined) break;
     const { revision } = latest;
+    if (!latest.item || !earlier?.item || Buffer.compare(latest.item.value, earlier.item.value) !== 0)
+      return revision - 1;
     const deployed = await deployedRevisions(client, { revision, keys: [{ key, modRevision: revision }] }, {});
-    if (deployed.has(revision)) return earlier.revision - 1;
+    const changes = differences(client, { start: key, end: successor(key) }, { from: revision - 1, until: revision });
+    if (!deployed.has(revision) || (await changes.next()).done !== true) return revision - 1;
+    below = revision;
   }
-  if (latest !== undefined) return latest.revision - 1;
   if (request.ignoreMissing === true) return until;
   throw new ProaError("NOT_FOUND", `The key ${escapeBytes(key)} has no history`);
 }
