@@ -7,7 +7,7 @@
  */
 import { Rights } from "../auth/rights.ts";
 import { decode } from "../lib/codec.ts";
-import { proa, ProaError } from "../lib/errors.ts";
+import { ProaError } from "../lib/errors.ts";
 import { displayKey } from "../lib/key_text.ts";
 import { mark } from "../lib/simulation.ts";
 import { fitsType, type ValueType } from "../lib/value_types.ts";
@@ -139,7 +139,7 @@ export class TypeGuard {
       rights instanceof Rights && rights.mayReadKey(key)
         ? `an apply has recorded the type ${type}, so the value must be ${expectations[type] ?? type}`
         : "the value does not have the type that an apply has recorded";
-    const hint = ["to change the type, give the key a value of the new type in its file, and run ", proa`kv apply`];
+    const hint = "to change the type, apply a file that gives the key a value of the new type";
     const message = { action: `put ${displayKey(key)}`, problem };
     return new ProaError("INVALID_REQUEST", message, { reason: "wrong_type", hint });
   }

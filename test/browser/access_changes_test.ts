@@ -4,7 +4,13 @@ import type { Client } from "../../src/mod.ts";
 import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { browserIsMissing, expectPresentable, type Page, withPage } from "./browser.ts";
-import { confirmsInvalidJson, formatsJsonOnRequest, omitsPrefixFromRows, listsLocksLast } from "./key_view_steps.ts";
+import {
+  confirmsInvalidJson,
+  formatsJsonOnRequest,
+  keepsTypes,
+  omitsPrefixFromRows,
+  listsLocksLast,
+} from "./key_view_steps.ts";
 import { searchesKeys } from "./search_steps.ts";
 import { clientOf, textsOf, visit, withUi } from "./signed_in.ts";
 
@@ -27,6 +33,7 @@ test.skipIf(browserIsMissing !== null)(
         await filtersChanges(page, root, host);
         await confirmsInvalidJson(page, root);
         await formatsJsonOnRequest(page, root);
+        await keepsTypes(page, root);
         await omitsPrefixFromRows(page, root);
         await listsLocksLast(page, root);
         await host.ok("proa space create shop");

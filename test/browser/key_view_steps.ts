@@ -31,6 +31,39 @@ export async function confirmsInvalidJson(page: Page, root: Client): Promise<voi
   await confirmation.waitFor();
 }
 
+export async function keepsTypes(page: Page, root: Client): Promise<void> {
+  const editor = page.getByRole("textbox", { name: "Value" });
+  const save = async (text: string): Promise<void> => {
+    await editor.press("Control+a");
+    await page.keyboard.insertText(text);
+    await button(page, "Save").click();
+  };
+  await root.apply("typed/", { workers: 4, user: null });
+  await visit(page, "?key=typed/workers");
+  await button(page, "Edit").click();
+  await save("many");
+  await page
+    .getByRole("alert")
+    .getByText(/recorded the type number.*to change the type, apply a file/)
+    .waitFor();
+  await expectPresentable(page, "keys-wrong-type");
+  await save("16");
+  await page.locator("pre", { hasText: /^16$/ }).waitFor();
+
+  const before = { workers: 16, user: null };
+  for (const [values, count] of [
+    [{ workers: "16", extra: null }, "3 keys"],
+    [{ workers: 16 }, "1 key"],
+  ] as const) {
+    const { revision } = await root.apply("typed/", values);
+    await visit(page, "?view=changes&prefix=typed/");
+    await page.getByRole("button", { name: `Revert revision ${revision}…` }).click();
+    await button(page, `Revert ${count}`).click();
+    await page.getByText("The revert restored").waitFor();
+    expect(await root.apply("typed/", before, { dryRun: true })).toMatchObject({ added: [], changed: [], deleted: [] });
+  }
+}
+
 export async function formatsJsonOnRequest(page: Page, root: Client): Promise<void> {
   const stored = '{"id":12345678901234567890,"rates":[1.0,1E3]}';
   const formatted = '{\n  "id": 12345678901234567890,\n  "rates": [\n    1.0,\n    1E3\n  ]\n}';

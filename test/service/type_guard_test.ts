@@ -30,7 +30,7 @@ test("a put is refused unless its value has the recorded type, and the error doe
       ["id", "bigint", "12345678901234567890", "1.5"],
     ]) {
       const error = await rejection(client.put(`app/${name}`, bad));
-      expect(error).toMatchObject({ ...refusal, hint: expect.stringContaining("proa kv apply") });
+      expect(error).toMatchObject({ ...refusal, hint: expect.stringContaining("to change the type, apply") });
       expect(error.message).toStartWith(`Cannot put app/${name}: an apply has recorded the type ${type},`);
       expect(JSON.stringify(error)).not.toContain("s3cret");
       await client.put(`app/${name}`, good);

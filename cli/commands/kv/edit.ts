@@ -55,6 +55,13 @@ export async function edit(request: RequestOf<"kv edit">, context: Context): Pro
     let hint = [`your text is kept in ${path} and can overwrite the key: `, put];
     if (isLargeValue(value) && (error.code === "TOO_LARGE" || value.length > commandHardLimits.valueBytesMax)) {
       hint = [`your text is kept in ${path}; shorten it to 1 MiB, and overwrite the key: `, put];
+    } else if (error.reason === "wrong_type") {
+      hint = [
+        `your text is kept in ${path}; `,
+        ...error.hintParts,
+        "; or correct the text, and overwrite the key: ",
+        put,
+      ];
     } else if (isLargeValue(value)) {
       const record = join(directory, "record.jsonl"); // an import accepts larger values than a put
       writeFileSync(record, jsonLine({ ...jsonBytes("key", key), ...jsonBytes("value", value) }), { mode: 0o600 });
@@ -62,7 +69,7 @@ export async function edit(request: RequestOf<"kv edit">, context: Context): Pro
     }
     throw error.with({
       hint: error.code === "FORBIDDEN" ? [...hint, "; before that, ", ...error.hintParts] : hint,
-      reason: undefined,
+      reason: error.reason === "wrong_type" ? error.reason : undefined,
     });
   }
   rmSync(directory, { recursive: true });
