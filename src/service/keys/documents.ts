@@ -41,7 +41,7 @@ export const readDocument = operation<DocumentCall, DocumentResult>({
   action: readAction,
   need: "keys",
   async run(call, request) {
-    const { clock, documents } = call.context;
+    const { clock, documents, limits } = call.context;
     const { has, waitMs, gone } = request;
     if (request.revision !== null) {
       if (waitMs > 0) throw invalidRequest(readAction, "the document of a revision never changes", "omit wait");
@@ -52,7 +52,10 @@ export const readDocument = operation<DocumentCall, DocumentResult>({
     const timeoutMs = remainingMs(call);
     const endsAt = clock.now() + waitMs;
     for (let step = call; ; step = { ...call, deadline: clock.now() + timeoutMs }) {
-      const { revision, result, document } = await documents.current(step, request);
+      const newest = await authorizedRevision(step, request);
+      // With a leader, a large document may take the rest of the wait.
+      const deadline = Math.max(step.deadline, Math.min(endsAt, clock.now() + limits.timeoutMsMax));
+      const { revision, result, document } = await documents.since({ ...step, deadline }, request, newest);
       const isMissing = result instanceof ProaError && result.code === "NOT_FOUND";
       const isKnown = result instanceof ProaError ? isMissing && has === null : has?.(result) === true;
       if (isKnown && clock.now() < endsAt && gone?.aborted !== true) await awaitChange(call, request, revision, endsAt);
@@ -85,13 +88,12 @@ export class Documents {
   private readonly states = new BoundedMap<string, State>(statesMax);
   private readonly readers = new Map<string, Readers>();
 
-  /** A state that is at least as new as a read at this moment. It has its text unless the caller has that. */
-  async current(call: Call, request: DocumentCall): Promise<State & Pick<Readers, "document">> {
+  /** A state that is no older than `newest`, which is an {@link authorizedRevision}. It has its text unless the caller has that. */
+  async since(call: Call, request: DocumentCall, newest: number): Promise<State & Pick<Readers, "document">> {
     const name = `${call.context.group} ${keyText(request.prefix)}`; // a space that is created again has another group
     const readers = this.readers.getOrInsertComputed(name, () => ({ count: 0, document: null, updated: null }));
     readers.count++;
     try {
-      const newest = await authorizedRevision(call, request);
       for (;;) {
         const state = this.states.get(name);
         const { document, updated } = readers;

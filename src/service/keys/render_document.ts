@@ -94,13 +94,13 @@ class KeysReader {
     for (let start: Uint8Array | null = prefix; start !== null;) {
       const page = await listTypes(call, { start, end, revision: this.revision, since: null, consistency });
       if (page === null) break;
+      await spend(page.entries.length);
       const keyless = [];
-      for await (const entries of slicesOf(page.entries))
-        for (const { key, type } of entries) {
-          const text = keyText(key);
-          if (type !== null) types.set(text, type);
-          if (!listed.has(text)) keyless.push({ key });
-        }
+      for (const { key, type } of page.entries) {
+        const text = keyText(key);
+        if (type !== null) types.set(text, type);
+        if (!listed.has(text)) keyless.push({ key });
+      }
       if (!(await this.admit(keyless))) return null;
       start = page.next;
     }

@@ -136,6 +136,16 @@ test("the waits that one change ends share one rendering, and a known tag needs 
     expect([unchanged.status, renderings]).toEqual([304, 1]);
   }));
 
+test("documents that together exceed the memory budget take turns, and return their memory", () =>
+  inVirtualTime({ nodes: 1, limits: { workBytesMax: 2 ** 21 } }, async ({ client, leader }) => {
+    const prefixes = ["a/", "b/", "c/", "d/"];
+    for (const prefix of prefixes) for (let at = 0; at < 30; at++) await client.put(prefix + at, "x".repeat(20_000));
+    const all = prefixes.flatMap((prefix) => Array.from({ length: 10 }, () => read(leader, `prefix=${prefix}`)));
+    for (const { status, body } of await Promise.all(all))
+      expect([status, Object.keys(JSON.parse(body)).length]).toEqual([200, 30]);
+    await until(() => leader.service.context.memory.usedBytes === 0);
+  }));
+
 test("a client that leaves ends its wait", () =>
   withSingleNode(async (node) => {
     const leaving = new AbortController();
