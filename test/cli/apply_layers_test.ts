@@ -48,7 +48,7 @@ function withFiles(body: (scene) => Promise<void>): Promise<void> {
 test("arguments and a repeated -f merge their inputs into one revision", () =>
   withFiles(async ({ apply, merge }) => {
     expect(await apply("defaults.yaml prod.yaml secrets.json")).toStartWith(
-      "+ app/db/host\n+ app/db/password\n+ app/db2\n+ app/hosts\nadded 4, changed 0, deleted 0 rev=2\n",
+      "+ app/db/host\n+ app/db/password\n+ app/db2\n+ app/hosts\nadded 4, changed 0, deleted 0 rev=2 deployment=1\n",
     );
     expect(await apply("-f defaults.yaml -f prod.yaml --file - ", files["secrets.json"])).toBe("no changes rev=2\n");
     expect(await merge("defaults.yaml prod.yaml - tree", "db: {password: null}")).toBe(
@@ -76,9 +76,10 @@ test("the JSON plan names the source of changed, unchanged and removed keys", ()
     const lines = (list) => list.map((item) => Object.values(item).map(String).join(" "));
     expect(lines(plan.inputs)).toEqual(["defaults.yaml yaml", "prod.yaml yaml", "- csv"]);
     expect(lines(plan.changes)).toEqual([
+      "added app/cache null prod.yaml",
       "deleted app/cache/size prod.yaml",
       "changed app/db/host prod.yaml",
-      "added app/db/password -",
+      "added app/db/password null text -",
       "changed app/hosts prod.yaml",
       "deleted app/stale null",
     ]);
@@ -190,7 +191,7 @@ test("each note names its layer", () =>
       new RegExp(
         "^proa: warning: a.env: a value replaces the mapping of an earlier input: app/db\n" +
           "proa: warning: stdin: a mapping replaces the value of an earlier input: app/hosts\n" +
-          "prod.yaml: skipped 1 null values: cache\n$",
+          "prod.yaml: no keys for 1 null values: cache\n$",
       ),
     );
     expect(await notes("tree -", "Title\n\nkey,value\na,1\na,2\n")).toMatch(

@@ -19,7 +19,7 @@ function withCommands(body: (scene) => Promise<void>, options: SingleNodeOptions
 test("a plan hides values and reports drift, and its apply prints an undo of one revision", () =>
   withCommands(async ({ proa, save }) => {
     save("app.yaml", "db:\n  host: db2\n  password: s3cret\nsame: 1\n");
-    await proa("proa kv apply - --prefix app/", "db/host: db1\nport: 80\nsame: 1\n");
+    await proa("proa kv apply - --prefix app/", "db:\n  host: db1\nport: 80\nsame: 1\n");
     const lines = "~ app/db/host\n+ app/db/password\n- app/port\n";
     const apply = "proa kv apply app.yaml --prefix app/";
     expect(await proa(`${apply} --dry-run --exit-code`)).toEndWith(
@@ -30,13 +30,16 @@ test("a plan hides values and reports drift, and its apply prints an undo of one
     const changes = JSON.parse(await proa(`${apply} --dry-run --values --json`)).changes;
     expect(changes.at(-1)).toEqual({ type: "deleted", key: "app/port", before: "80", source: null });
     const undo = `proa kv revert --prefix app/ --rev 2 --until 3 ${targetFlags}`;
-    expect(await proa(`${apply} --if-rev 2`)).toBe(`${lines}added 1, changed 1, deleted 1 rev=3\nundo: ${undo}\n`);
+    expect(await proa(`${apply} --if-rev 2`)).toBe(
+      `${lines}added 1, changed 1, deleted 1 rev=3 deployment=2\nundo: ${undo}\n`,
+    );
     expect(await proa(`${apply} --dry-run --exit-code`)).toBe("no changes rev=3\n");
     expect(JSON.parse(await proa(`${apply} --json`))).not.toHaveProperty("undo");
     expect(await proa(undo)).toBe("restored 2 keys, deleted 1 rev=4\n");
     expect(await proa(apply)).toEndWith("exit 6");
     expect(JSON.parse(await proa(`${apply} --no-fail-on-hotfix --json`))).toEqual({
       ...{ dry_run: false, from: "yaml", revision: 5, added: 1, changed: 1, deleted: 1, unchanged: 1, skipped: [] },
+      deployment: 3,
       changes: [
         { type: "changed", key: "app/db/host", source: "app.yaml" },
         { type: "added", key: "app/db/password", source: "app.yaml" },
@@ -134,13 +137,13 @@ test("a hotfix fails an apply and its plan with 6, a drift check with 7, and the
   withCommands(async ({ node, proa }) => {
     const apply = (flags: string) => proa(`proa kv apply - --prefix app/ ${flags}`, "a: 1\nb: 2\n");
     await proa("proa kv apply - --prefix app/", "a: 1\nb: 1\n");
-    await node.client.put("app/a", "hot", { message: "INC-7" });
+    await node.client.put("app/a", "7", { message: "INC-7" });
     for (const flags of ["", "-q", "--yes", "--json", "--dry-run", "--if-rev 3 --fail-on-hotfix"])
       expect([flags, await apply(flags)]).toEqual([flags, expect.stringMatching(/^(?=.*INC-7).*--if-rev 3.*exit 6$/s)]);
     expect(await apply("--dry-run")).toContain("~ app/a\n~ app/b\n");
     expect(await apply("--dry-run --exit-code")).toEndWith("exit 7");
     expect(await apply("--fail-on-hotfix --no-fail-on-hotfix")).toEndWith("exit 2");
-    expect(await apply("--if-rev 3")).toMatch(/^hotfix: app\/a was written.*changed 2, deleted 0 rev=4\n/s);
+    expect(await apply("--if-rev 3")).toMatch(/^hotfix: app\/a was written.*changed 2, deleted 0 rev=4 /s);
   }));
 
 test("a key with a lease or a false if_rev fails an apply", () =>
@@ -223,10 +226,12 @@ test("a written null deletes a key, and is called skipped only if it deletes non
     save("app.json", '{"host":"db1","password":null,"pool":null,"unset":null,"list":[{"a":null}]}');
     for (const line of ["apply app.yaml", "apply app.json", "import app.yaml --delete"]) {
       await node.client.apply("app/", { host: "db1", password: "1", pool: { size: 1 } });
-      expect(await proa(`proa kv ${line} --prefix app/`)).toMatch(/^(?!.*warning).*skipped 1 null values: unset\n/s);
+      expect(await proa(`proa kv ${line} --prefix app/`)).toMatch(
+        /^(?!.*warning).*no keys for 1 null values: unset\n/s,
+      );
       expect(await proa("proa ls --values")).toBe('app/host\tdb1\napp/list\t[{"a":null}]\n');
     }
-    expect(await proa("proa kv import app.yaml --prefix app/")).toStartWith("skipped 3 null values");
+    expect(await proa("proa kv import app.yaml --prefix app/")).toStartWith("no keys for 3 null values");
   }));
 
 test("a blank value or a skipped file deletes no key", () =>

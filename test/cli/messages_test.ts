@@ -18,7 +18,7 @@ const apply = "proa kv apply - --prefix app/";
 
 test("each command records its message, and the history shows it as one line of text", () =>
   withCommands(async ({ proa, client }) => {
-    await proa(`${apply} -m apply`, "a: 1\nb: 1\n");
+    await proa(`${apply} -m apply`, "a: one\nb: 1\n");
     await proa("proa put app/a 2 --message put");
     await proa("proa kv edit app/a --message edit");
     await proa("proa kv del app/a --message key");
@@ -75,7 +75,7 @@ test("a plan names a hotfix on stderr, and an apply keeps it until the input has
       expect(JSON.parse(json)).toMatchObject({ revision: 3, hotfixes: [hotfix] });
     }
     expect(await proa(`${apply} --fail-on-hotfix`, "pool: 50\nlog: info\n")).toBe(
-      "wrote the same values again, so that they count as deployed: app/pool\nno changes rev=4\n",
+      "wrote the same values again, so that they count as deployed: app/pool\nno changes rev=4 deployment=2\n",
     );
     expect(await proa(`${apply} --fail-on-hotfix --quiet`, input)).toBe("");
   }));

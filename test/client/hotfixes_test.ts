@@ -66,6 +66,7 @@ test("a hotfix that was undone blocks nothing, while the history has the deploym
     for (const name of ["dropped", "added"]) await view.delete(name);
     const next = { changed: "9", deleted: "9", dropped: "9", added: "9" };
     expect(await view.apply(next, { dryRun: true })).toMatchObject({ ok: true, hotfixes: [] });
+    await client.admin.changeSettings({ history_deployments: 0 });
     await client.admin.compact();
     expect(namesOf((await view.apply(next, guarded)).conflicts)).toEqual(["put changed", "put deleted"]);
   }));
@@ -181,7 +182,7 @@ test("an undo is a hotfix unless it is part of a deployment and restores none, a
     await client.apply("app/", old, guarded);
     await undoDeployment();
     const applied = await client.apply("app/", bad, guarded);
-    const { revision } = await client.put("app/host", "hotfix");
+    const { revision } = await client.put("app/host", "3");
     const error = await rejection(applied.undo({ atomic: true }));
     expect([error.code, error.message]).toEqual(["PRECONDITION_FAILED", expect.stringContaining("app/host")]);
     expect(await client.revision()).toBe(revision);

@@ -65,7 +65,7 @@ export function noteOmittedNames(
   const nulls = effectOf(source.nulls ?? [], deletions, source.exportPrefix);
   const skipped = nulls.skipped.filter((name) => !isUsed(relativeName(name, source.exportPrefix)));
   if (skipped.length > 0)
-    output.note(`${label}skipped ${skipped.length} null values: ${escapeText(shortList(skipped))}`);
+    output.note(`${label}no keys for ${skipped.length} null values: ${escapeText(shortList(skipped))}`);
 }
 
 /** `name` without the prefix of the proa export that has it. */
