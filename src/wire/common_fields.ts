@@ -17,7 +17,7 @@ export interface CommandDescription {
 
 export const noBytes = new Uint8Array(0);
 const utf8 = new TextEncoder();
-const textDecoder = new TextDecoder();
+const textDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** At most 65,535 bytes after their length. Reading returns a view. */
 export const shortBytes = codec<Uint8Array>(
