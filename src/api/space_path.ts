@@ -7,7 +7,7 @@ const unversionedPaths: Readonly<Record<string, string>> = { status: "/api/statu
 
 /** The remaining per-space paths. All other paths concern the node or the whole cluster. */
 const spacePathPattern =
-  /^\/v1\/(?=(?:kv|batch|txn|leases|history|watch|events|nodes|settings|snapshot|leader\/transfer|compact|erase|digest)(?:[/?]|$))/;
+  /^\/v1\/(?=(?:kv|batch|txn|leases|history|types|document|deployments|watch|events|nodes|settings|snapshot|leader\/transfer|compact|erase|digest)(?:[/?]|$))/;
 
 /** Converts a path of `default`, with its query, to the equivalent path in `space`. Null means `default`. */
 export function pathInSpace(path: string, space: string | null): string {
