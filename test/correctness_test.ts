@@ -10,12 +10,12 @@ const page = readFileSync(join(root, "docs", "internals", "correctness.md"), "ut
 const simulatorPage = readFileSync(join(root, "docs", "internals", "simulator.md"), "utf8");
 
 /** How many rules there are of each kind. */
-const kinds = { P: 19, E: 9, L: 16, R: 10, M: 13, G: 8, T: 3, S: 11, V: 8, C: 6, K: 7, X: 5 };
+const kinds = { P: 19, E: 9, L: 16, R: 10, M: 13, G: 8, T: 3, S: 11, V: 8, C: 6, D: 6, K: 7, X: 5 };
 
 /** The rows of the table of rules: the name of a rule, and what it says. */
 const rows = page
   .split("\n")
-  .filter((line) => /^\| [PELRMGTSVCKX]\d+ +\|/.test(line))
+  .filter((line) => /^\| [PELRMGTSVCDKX]\d+ +\|/.test(line))
   .map((line) => line.split("|").map((cell) => cell.trim()))
   .map(([, rule = "", statement = ""]) => ({ rule, statement }));
 

@@ -414,6 +414,42 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
       "follower commits: an administrative change is acknowledged",
     ],
   },
+  D1: {
+    tests: [["test/store/key_types_test.ts", "every readable revision has the types"]],
+    mutants: ["types: a branch without a change records them", "types: a compaction ignores the kept deployments"],
+  },
+  D2: {
+    tests: [["test/service/type_guard_test.ts", "a new leader checks a put against an apply"]],
+    mutants: [
+      "type guard: it refuses the puts of etcd",
+      "type guard: it ignores transactions",
+      "type guard: it ignores an apply in flight",
+    ],
+  },
+  D3: {
+    tests: [["test/protocols/rest/document_test.ts", "every node returns the applied document"]],
+    mutants: [
+      "document: a follower keeps its first types",
+      "document: a node serves the document that it knows",
+      "document: an old revision has the current types",
+    ],
+  },
+  D4: {
+    tests: [["test/store/past_model_test.ts", "kept revisions equal the model's"]],
+    mutants: [
+      "past: a put by hand is not recorded",
+      "past: the state before the oldest deployment is dropped",
+      "past: a merged edit hides the state before a deployment",
+    ],
+  },
+  D5: {
+    tests: [["test/store/past_test.ts", "a kept revision is not served for a range beyond the prefix"]],
+    mutants: ["past: a range beyond the prefix is served"],
+  },
+  D6: {
+    tests: [["test/store/past_test.ts", "leave nothing behind"]],
+    mutants: ["past: keys with a lease are kept", "past: an eviction frees no version"],
+  },
   K1: {
     tests: [
       "test/long/sim/whole_seeds_test.ts",

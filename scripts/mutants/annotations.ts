@@ -8,8 +8,8 @@ const routes = "src/protocols/rest/keys/kv_routes.ts";
 export const annotationMutants: readonly Mutant[] = [
   mutant("annotation: that of a put outlasts its command", {
     file: commands,
-    find: "putOrDelete(keys, command, result);\n  if (annotation !== null) endAnnotated(state);",
-    replace: "putOrDelete(keys, command, result);",
+    find: "if (annotation !== null) endAnnotated(state);\n  keys.leases.endEmptied(Infinity);",
+    replace: "keys.leases.endEmptied(Infinity);",
   }),
   mutant("annotation: that of a transaction outlasts its command", {
     file: commands,
@@ -48,8 +48,8 @@ export const annotationMutants: readonly Mutant[] = [
   }),
   mutant("annotation: the last write ignores its revision", {
     file: queries,
-    find: "versions.at(keys.newest(query.key), revision);\n  const modRevision",
-    replace: "keys.newest(query.key);\n  const modRevision",
+    find: "versions.at(keys.newest(query.key), revision);\n  if (versions.isTombstone",
+    replace: "keys.newest(query.key);\n  if (versions.isTombstone",
   }),
   mutant("annotation: the last write of a deleted key has no lease", {
     file: queries,

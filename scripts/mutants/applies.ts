@@ -9,8 +9,8 @@ const undo = "src/client/apply/undo.ts";
 export const applyMutants: readonly Mutant[] = [
   wholeMutant("apply: an unchanged key is not compared", {
     file,
-    find: "isComplete: false };\n    add(comparisonOf(planned));",
-    replace: "isComplete: false };",
+    find: "if (isComplete) add(comparisonOf(planned));",
+    replace: "",
   }),
   wholeMutant("apply: a key that was added since the plan is not noticed", {
     file,
@@ -24,7 +24,7 @@ export const applyMutants: readonly Mutant[] = [
   }),
   wholeMutant("apply: only a guarded apply marks its revision", {
     file: apply,
-    find: "[asDeployment]: true",
+    find: "[asDeployment]: request.restores === undefined",
     replace: "[asDeployment]: request.failOnHotfix === true",
   }),
   wholeMutant("apply: the guard permits one hotfix", {
@@ -34,8 +34,8 @@ export const applyMutants: readonly Mutant[] = [
   }),
   wholeMutant("apply: it adopts nothing", {
     file: apply,
-    find: "transactionOf(plan, adoptable)",
-    replace: "transactionOf(plan, [])",
+    find: "noAdopt ? [] : undeployed;",
+    replace: "undeployed.slice(0, 0);",
   }),
   wholeMutant("apply: a plain apply overwrites hotfixes", {
     file: apply,

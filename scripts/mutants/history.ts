@@ -9,8 +9,8 @@ export const historyMutants: readonly Mutant[] = [
   }),
   mutant("compaction forgets what its own revision shows", {
     file: "src/store/queries.ts",
-    find: "if (state.version === 0 && state.modRevision <= compactedRevision) break;",
-    replace: "if (state.modRevision <= compactedRevision) break;",
+    find: "(versions.isTombstone(row) && rows.modRevision(row) <= compactedRevision)",
+    replace: "rows.modRevision(row) <= compactedRevision",
   }),
   mutant("the leader compacts twice as much", {
     file: "src/store/compaction_due.ts",

@@ -48,6 +48,7 @@ import { valueMutants } from "./values.ts";
 import { waitMutants } from "./waits.ts";
 import { wholeNodeMutants } from "./whole_nodes.ts";
 import { routingMutants } from "./routing.ts";
+import { configurationMutants } from "./configurations.ts";
 import { applyMutants } from "./applies.ts";
 import { libraryWriteMutants } from "./library_writes.ts";
 import { foundingMutants } from "./founding.ts";
@@ -105,5 +106,6 @@ export const mutants: readonly Mutant[] = [
   ...episodeMutants,
   ...memoryMutants,
   ...applyMutants,
+  ...configurationMutants,
   ...libraryWriteMutants,
 ];

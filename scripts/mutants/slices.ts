@@ -34,7 +34,7 @@ export const slicesMutants: readonly Mutant[] = [
   }),
   mutant("a heavy command ends with its first slice", {
     file: "src/store/range_delete.ts",
-    find: "if (victims.length < stepLimit) return deleted;",
-    replace: "if (victims.length < stepLimit || isOver) return deleted;",
+    find: "if (victims.length < stepLimit) {",
+    replace: "if (victims.length < stepLimit || isOver) {",
   }),
 ];

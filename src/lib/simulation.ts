@@ -133,10 +133,13 @@ export const simulation: {
   pageSizeMax: number;
   /** Lowers the number of keys that a node orders by creation, so that contenders read a short queue as a whole. */
   orderedKeysMax: number;
+  /** Lowers the number of edits that a deployed prefix keeps. It must not change while a store exists. */
+  keptEditsMax: number;
 } = {
   onMark: null,
   pageSizeMax: Infinity,
   orderedKeysMax: Infinity,
+  keptEditsMax: Infinity,
 };
 
 export function mark(name: MarkName): void {

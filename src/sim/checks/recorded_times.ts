@@ -7,13 +7,12 @@ import {
   clockSkewSecondsMax,
   decodeTime,
   payloadCursor,
-  readAuthoredHistoryResponse,
   readRevisionAtResponse,
   type RevisionAt,
   writeRevisionAtQuery,
 } from "../../wire/mod.ts";
 import { check } from "../run/violation.ts";
-import { encodeQuery, readStore } from "../workload/queries.ts";
+import { readStore } from "../workload/queries.ts";
 
 /** How many of the newest and of the oldest readable revisions are compared after each entry. */
 const checkedRevisions = 8;
@@ -63,7 +62,7 @@ export class RecordedTimes {
     if (this.latest === 0) return;
     const last = this.positionOf(store.revision);
     if (this.revisionOf(last) !== store.revision) return; // the next epoch has skipped this one
-    const first = this.positionOf(compactedRevisionOf(store)) + 1;
+    const first = this.positionOf(store.compactedRevision) + 1;
     for (let offset = 0; offset < checkedRevisions && first + offset <= last; offset++) {
       for (const at of [first + offset, last - offset]) {
         const each = this.revisionOf(at);
@@ -112,8 +111,7 @@ export class RecordedTimes {
       this.add(revision, second, readings.includes(null) ? null : Math.max(...readings.map(Number)));
       this.endsWithEpoch = false;
       if (second !== null) this.checkNewTime(store, revision, readings);
-      else if (mustBeDated)
-        check(revision <= compactedRevisionOf(store), "I13", () => `revision ${revision} has no time`);
+      else if (mustBeDated) check(revision <= store.compactedRevision, "I13", () => `revision ${revision} has no time`);
     }
   }
 
@@ -124,7 +122,7 @@ export class RecordedTimes {
     check(isNear, "I13", () => `revision ${revision} has time ${second}, but the leader read ${readings.join()}`);
     const earlier = this.seconds.findLastIndex((one, at) => at < this.seconds.length - 1 && one !== null);
     check(
-      this.revisionOf(earlier) <= compactedRevisionOf(store) || (this.seconds[earlier] ?? 0) <= second,
+      this.revisionOf(earlier) <= store.compactedRevision || (this.seconds[earlier] ?? 0) <= second,
       "I13",
       () => `time goes backwards from revision ${this.revisionOf(earlier)} to ${revision}`,
     );
@@ -163,9 +161,4 @@ function revisionAt(store: Store, second: number): RevisionAt {
   const query = new ByteWriter(32);
   writeRevisionAtQuery(query, { second, horizon: Number.MAX_SAFE_INTEGER });
   return readRevisionAtResponse(new ByteReader(readStore(store, query.peek())));
-}
-
-function compactedRevisionOf(store: Store): number {
-  const query = encodeQuery({ kind: "history", key: "\0", below: null, limit: 1 });
-  return readAuthoredHistoryResponse(new ByteReader(readStore(store, query))).compactedRevision;
 }

@@ -109,7 +109,7 @@ function addWrite(
   for (const [key, list] of operations) {
     const inputs = record.commands.flatMap((command, position) => {
       const response = record.responses?.[position] ?? null;
-      if (command.kind === "set" || command.kind === "lease") return [];
+      if (command.kind === "set" || command.kind === "erase" || command.kind === "lease") return [];
       if (response?.status === "leaseNotFound") return []; // no effect, whatever the state
       if (command.kind === "txn") return inputsOfTxn(key, { command, response }, known);
       return touches(command, key) ? [inputOf(command, response, known.values)] : [];

@@ -1,6 +1,7 @@
 /** Reads a store right after it has loaded a snapshot. The state hash does not cover the indexes that it rebuilds. */
 import type { Store } from "../../store/mod.ts";
 import type { Reference } from "../model/reference.ts";
+import { checkKeptPasts, checkLeftovers } from "./kept_pasts.ts";
 import { encodeQuery, type ReadQuery, decodeRead, readStore } from "../workload/queries.ts";
 
 /** The keys of generated calls in both modes. */
@@ -26,4 +27,6 @@ export function checkRestoredStore(store: Store, reference: Reference): void {
   ];
   for (const query of queries)
     reference.checkRead(query, index, decodeRead(query, readStore(store, encodeQuery(query))));
+  checkKeptPasts(store, reference, index);
+  checkLeftovers(store, state);
 }

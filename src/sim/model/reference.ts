@@ -41,7 +41,7 @@ import { check } from "../run/violation.ts";
 import { show } from "../checks/matches.ts";
 import type { ReadQuery, ReadResponse } from "../workload/queries.ts";
 import { isDeepStrictEqual } from "node:util";
-import { expectedResponse, expectedRevisions } from "./reference_history.ts";
+import { expectedResponse, expectedRevisions, expectedTypes } from "./reference_history.ts";
 
 interface ExecutedCommand {
   readonly command: Command;
@@ -321,12 +321,17 @@ export class Reference {
   /** Checks a read's response: exactly what `query` selects at `index`. */
   checkRead(query: ReadQuery, index: Index, actual: ReadResponse): void {
     const state = this.stateAt(this.positionOf(index));
+    // Which changes of a merged edit remain is up to the store.
+    const listsChanges = ["history", "rangeHistory", "lastWrite"].includes(query.kind);
+    if (listsChanges && state.pasts.some(({ merged }) => merged.length > 0)) return;
     // A node may still have compacted changes, for the watchers of a large revision.
     const isRetained = query.kind === "changes" && !("error" in actual);
     const expected =
       query.kind === "rangeHistory"
         ? expectedRevisions(state, query, actual.next ?? { revision: 0, skip: 0 })
-        : expectedResponse(query, state, isRetained);
+        : query.kind === "types"
+          ? expectedTypes(state, query, actual.types)
+          : expectedResponse(query, state, isRetained);
     check(
       isDeepStrictEqual(actual, expected),
       "C5",

@@ -1,4 +1,7 @@
 /** Computes the expected responses to queries from the complete list of changes. */
+import { isDeepStrictEqual } from "node:util";
+import type { KeyType } from "../../lib/value_types.ts";
+import { around, showsAny, floorOf, overlapping, type Past } from "./reference_past.ts";
 import type { Turn } from "../../wire/mod.ts";
 import type {
   RangeHistoryQuery,
@@ -9,6 +12,7 @@ import type {
   LastWrite,
   CreatedQuery,
   TurnQuery,
+  TypesQuery,
 } from "../workload/queries.ts";
 import type { FoundKey } from "../workload/versions.ts";
 import { type KeySpan, spanOf, isIn } from "../workload/operations.ts";
@@ -31,29 +35,73 @@ export interface HistoricalView {
   readonly revision: number;
   readonly compactedRevision: number;
   readonly gaps: readonly Gap[];
+  readonly pasts: readonly Past[];
+  typesAt(span: KeySpan, revision: number): ReadonlyMap<string, KeyType>;
+  readonly typeChanges: readonly { readonly revision: number }[];
   changesAfter(revision: number): readonly Change[];
   find(span: KeySpan, revision: number): readonly FoundKey[];
 }
 
 export function expectedResponse(
-  query: Exclude<ReadQuery, RangeHistoryQuery>,
+  query: Exclude<ReadQuery, RangeHistoryQuery | TypesQuery>,
   view: HistoricalView,
   isRetained = false,
 ): ReadResponse {
-  const { revision, compactedRevision } = view;
+  const { revision } = view;
   if (query.kind === "changes") return expectedChanges(view, query, isRetained);
   if (query.kind === "created") return unreadable(view, query.revision ?? revision) ?? expectedCreated(view, query);
   if (query.kind === "turn") return { revision, turn: expectedTurn(view, query) };
+  if (query.kind === "deployments") {
+    const kept = overlapping(view.pasts, query).filter(({ deployments }) => deployments.length > 0);
+    return { revision, prefixes: kept.map(({ prefix, deployments }) => ({ prefix, deployments })) };
+  }
   if (query.kind === "history") {
     const wanted = versionsOf(view, query.key, query.below ?? Infinity);
     const changes = wanted.slice(0, query.limit ?? Infinity).map((change) => reported(change, false));
-    return { revision, compactedRevision, more: wanted.length > changes.length, changes };
+    return {
+      revision,
+      compactedRevision: oldestOf(view, spanOf(query)),
+      more: wanted.length > changes.length,
+      changes,
+    };
   }
   if (query.kind === "lastWrite") {
     const at = query.revision ?? revision;
-    return unreadable(view, at) ?? { lastWrite: lastWriteOf(view, query.key, at) };
+    return unreadable(view, at, spanOf(query)) ?? { lastWrite: lastWriteOf(view, query.key, at) };
   }
-  return unreadable(view, query.revision) ?? { revision, found: view.find(spanOf(query), query.revision ?? revision) };
+  const span = spanOf(query);
+  return unreadable(view, query.revision, span) ?? { revision, found: keptKeys(view, span, query.revision) };
+}
+
+/** The keys that a read finds. Below the compacted revision, a version with a lease is gone once it is replaced. */
+export function keptKeys(view: HistoricalView, span: KeySpan, revision = view.revision): readonly FoundKey[] {
+  const found = view.find(span, revision);
+  if (revision >= view.compactedRevision) return found;
+  const remaining = view.find(span, view.compactedRevision);
+  return found.filter(({ version }) => version.lease === 0 || remaining.some((one) => one.version === version));
+}
+
+/** The node chooses where a page ends, and may claim less than it could about other revisions. */
+export function expectedTypes(view: HistoricalView, query: TypesQuery, actual: ReadResponse["types"]): ReadResponse {
+  const revision = query.revision ?? view.revision;
+  const { next: end = null, validUntil: claimed = 0, isUnchanged: isClaimed = false } = actual ?? {};
+  const next = end !== null && isIn(end, query) && end > query.start ? end : null;
+  const typesAt = (at: number) => view.typesAt({ start: query.start, end: next ?? query.end }, at);
+  const types = typesAt(revision);
+  const isUnchanged = isClaimed && query.since !== null && isDeepStrictEqual(types, typesAt(query.since));
+  const differing = view.typeChanges.find(
+    (one) => one.revision > revision && !isDeepStrictEqual(types, typesAt(one.revision)),
+  );
+  const validUntil = Math.max(revision, Math.min(claimed, (differing?.revision ?? Infinity) - 1, view.revision));
+  const entries = isUnchanged ? [] : Array.from(types, ([key, type]) => ({ key, type }));
+  return (
+    unreadable(view, revision, query) ?? { revision: view.revision, types: { entries, next, validUntil, isUnchanged } }
+  );
+}
+
+/** Whether the change has written or replaced a version without a lease. */
+export function isUnleased({ version, previous }: Change): boolean {
+  return version?.lease === 0 || previous?.lease === 0;
 }
 
 function expectedCreated(view: HistoricalView, query: CreatedQuery): ReadResponse {
@@ -79,12 +127,17 @@ function expectedTurn(view: HistoricalView, query: TurnQuery): Turn {
   return queue.filter(({ version }) => version.createRevision < token).length < holders ? "held" : "waiting";
 }
 
-/** The error of a read at the revision `requested`, if any. */
+/** The error of a read at the revision `requested`, if any. Only a read that names its `span` can use a kept past. */
 export function unreadable(
-  { revision, compactedRevision, gaps }: HistoricalView,
+  { revision, compactedRevision, gaps, pasts }: HistoricalView,
   requested = revision,
+  span: KeySpan | null = null,
 ): { readonly error: "COMPACTED" | "FUTURE_REVISION"; readonly revision: number } | null {
-  if (requested < compactedRevision) return { error: "COMPACTED", revision: compactedRevision };
+  if (requested < compactedRevision) {
+    const isSkipped = gaps.some(({ before, after }) => before < requested && requested < after);
+    const isKept = span !== null && !isSkipped && around(pasts, span).some((past) => showsAny(past, requested));
+    return isKept ? null : { error: "COMPACTED", revision: compactedRevision };
+  }
   const gap = gaps.find(({ before, after }) => Math.max(before, compactedRevision) < requested && requested < after);
   if (gap !== undefined) return { error: "COMPACTED", revision: gap.after };
   return requested > revision ? { error: "FUTURE_REVISION", revision } : null;
@@ -96,8 +149,39 @@ export function lostBefore(view: HistoricalView, revision: number): ReturnType<t
   return lost?.error === "COMPACTED" && revision < lost.revision ? lost : null;
 }
 
-/** The versions of a key before `below`, newest first, down to the version visible at the oldest readable revision. */
+/** The revision at which the history of a span begins. */
+export function oldestOf({ compactedRevision, pasts }: HistoricalView, span: KeySpan): number {
+  return Math.min(compactedRevision, floorOf(pasts, span));
+}
+
+/**
+ * The changes of a key that a deployed prefix keeps, oldest first: those of its readable revisions, and the values that these
+ * revisions show. A put with a lease is among them only as the end of a value without one.
+ */
+export function keptChanges(view: HistoricalView, key: string): readonly Change[] {
+  const pasts = around(view.pasts, spanOf({ key }));
+  if (pasts.length === 0) return [];
+  const changes = view.changesAfter(0).filter((change) => change.key === key && isUnleased(change));
+  return changes.filter(({ revision, version }, at) => {
+    const end = changes[at + 1]?.revision ?? Infinity;
+    return pasts.some((past) =>
+      version?.lease === 0 ? showsAny(past, revision, end) : revision > past.floor && showsAny(past, revision),
+    );
+  });
+}
+
+function hasNoLease({ version }: Change): boolean {
+  return (version?.lease ?? 0) === 0;
+}
+
+/** The versions of a key before `below` that a read can list, newest first. */
 export function versionsOf(view: HistoricalView, key: string, below = Infinity): readonly Change[] {
+  const all = new Set([...uncompactedVersions(view, key), ...keptChanges(view, key).filter(hasNoLease)]);
+  return [...all].filter(({ revision }) => revision < below).sort((a, b) => b.revision - a.revision);
+}
+
+/** Newest first, down to the version visible at the compacted revision. */
+function uncompactedVersions(view: HistoricalView, key: string): readonly Change[] {
   const readable: Change[] = [];
   for (const change of view
     .changesAfter(0)
@@ -107,12 +191,14 @@ export function versionsOf(view: HistoricalView, key: string, below = Infinity):
     if (!isOldest || change.version !== null) readable.push(change);
     if (isOldest) break;
   }
-  return readable.filter((change) => change.revision < below);
+  return readable;
 }
 
-/** The last change of a key up to `revision`. A put outlasts a compaction, but a delete does not. */
+/** The last change of a key up to `revision`. A put outlasts a compaction, but a delete does so only in a deployed prefix. */
 export function lastWriteOf(view: HistoricalView, key: string, revision: number): LastWrite {
-  const [change] = versionsOf(view, key, revision + 1);
+  const isEarlier = (one: Change): boolean => one.revision <= revision;
+  const kept = keptChanges(view, key).findLast(isEarlier);
+  const change = uncompactedVersions(view, key).find(isEarlier) ?? (kept && hasNoLease(kept) ? kept : undefined);
   if (change === undefined) return { modRevision: 0, isDelete: false, lease: 0, author: "", annotation: null };
   const { version, previous, author, annotation } = change;
   const lease = (version ?? previous)?.lease ?? 0;
@@ -125,9 +211,15 @@ export function revisionsOf(
   query: KeySpan & Pick<RangeHistoryQuery, "below" | "after" | "author">,
 ): readonly (readonly Change[])[] {
   const { below, after, author } = query;
+  const asKept = (change: Change): readonly Change[] => {
+    const kept = keptChanges(view, change.key).filter(hasNoLease);
+    const position = kept.indexOf(change);
+    return position < 0 ? [] : [{ ...change, previous: kept[position - 1]?.version ?? null }];
+  };
   const changes = view
-    .changesAfter(Math.max(after, view.compactedRevision))
-    .filter((change) => isIn(change.key, query) && change.revision < below && ["", change.author].includes(author));
+    .changesAfter(Math.max(after, oldestOf(view, query)))
+    .filter((change) => isIn(change.key, query) && change.revision < below && ["", change.author].includes(author))
+    .flatMap((change) => (change.revision > view.compactedRevision ? change : asKept(change)));
   const revisions = [...new Set(changes.map(({ revision }) => revision))].reverse();
   return revisions.map((revision) => changes.filter((change) => change.revision === revision));
 }
@@ -138,10 +230,14 @@ export function expectedRevisions(
   query: RangeHistoryQuery,
   end: WatchQuery["from"],
 ): ReadResponse {
-  const { revision, compactedRevision } = view;
+  const [{ revision }, compactedRevision] = [view, oldestOf(view, query)];
   const scanned = view.changesAfter(end.revision - 1).slice(0, end.skip);
   const page = revisionsOf(view, query).slice(0, query.limit).flat();
-  const changes = page.filter((change) => change.revision > end.revision || scanned.includes(change));
+  const changes = page.filter(
+    (change) =>
+      change.revision > end.revision ||
+      scanned.some(({ key, revision: at }) => key === change.key && at === change.revision),
+  );
   const hasAdvanced = end.revision === 0 || end.skip > 0 || end.revision < query.below - 1;
   const next = hasAdvanced ? end : { revision: 0, skip: 0 };
   return { revision, compactedRevision, next, changes: changes.map((change) => reported(change, true)) };

@@ -14,8 +14,30 @@ import {
   type Transaction,
   type LeaseRequest,
 } from "../workload/commands.ts";
-import { isIn, isQuery, type KeySpan, type Operation, type SimpleCommand, spanOf } from "../workload/operations.ts";
-import type { Change, Gap } from "./reference_history.ts";
+import {
+  isIn,
+  isQuery,
+  type KeySpan,
+  type Operation,
+  type SimpleCommand,
+  spanOf,
+  spanOfPrefix,
+} from "../workload/operations.ts";
+import { type Change, type Gap, isUnleased, keptChanges, oldestOf, versionsOf } from "./reference_history.ts";
+import { simulation } from "../../lib/simulation.ts";
+import {
+  evicted,
+  numbered,
+  withEdit,
+  type Past,
+  type TypeChange,
+  typesAt,
+  withDeployment,
+  withFloor,
+  withTypes,
+} from "./reference_past.ts";
+import type { KeyType } from "../../lib/value_types.ts";
+import type { Records } from "../workload/records.ts";
 import { type PolicyRejection, ReferencePolicy } from "./reference_policy.ts";
 import { compareValues, type FoundKey, type KeyVersion } from "../workload/versions.ts";
 
@@ -53,6 +75,10 @@ export class ReferenceStore {
   leases: ReadonlyMap<number, Lease> = new Map();
   /** How many grants and renewals there were. */
   leaseSequence = 0;
+  /** Oldest first. */
+  typeChanges: readonly TypeChange[] = [];
+  /** In the order of the prefixes. */
+  pasts: readonly Past[] = [];
   private lastChange: Change | null = null;
   /** Of the command that is executed. */
   private annotation: Annotation | null = null;
@@ -116,13 +142,36 @@ export class ReferenceStore {
     return found.sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
+  typesAt(span: KeySpan, revision = this.revision): ReadonlyMap<string, KeyType> {
+    return typesAt(this.typeChanges, span, revision);
+  }
+
+  /** Forgets the deployments up to `revision`, each prefix of which nothing remains, and the types of such keys. */
+  private erase(revision: number): void {
+    const floor = Math.min(revision, this.compactedRevision);
+    const remains = ({ prefix, deployments, edits, merged }: Past): boolean =>
+      [deployments, edits, merged, this.find(spanOfPrefix(prefix))].some(({ length }) => length > 0);
+    const pasts = this.pasts.map((past) => withFloor(past, floor)).filter(remains);
+    if (!isDeepStrictEqual(pasts, this.pasts)) this.pasts = pasts;
+    const isUnused = ({ key }: TypeChange): boolean => {
+      const oldest = oldestOf(this, spanOf({ key }));
+      const own = this.typeChanges.filter((one) => one.key === key);
+      const readable = own.filter((_, at) => (own[at + 1]?.revision ?? Infinity) > oldest);
+      const hasVersion = versionsOf(this, key).length + keptChanges(this, key).length > 0;
+      return !hasVersion && readable.every(({ type }) => type?.type !== "null");
+    };
+    if (this.typeChanges.some(isUnused)) this.typeChanges = this.typeChanges.filter((one) => !isUnused(one));
+  }
+
   keysOn(lease: number): readonly string[] {
     return [...this.keys.keys()].filter((key) => this.keys.get(key)?.lease === lease).sort();
   }
 
   execute(command: Command): CommandResponse {
     this.annotation = annotationOf(command);
+    const { revision } = this;
     const response = this.executeCommand(command);
+    if (this.revision > revision) this.recordEdit();
     this.annotation = null;
     for (const { id, bound } of this.leases.values())
       if (bound && this.keysOn(id).length === 0) this.endLease(id, "revoke");
@@ -162,8 +211,13 @@ export class ReferenceStore {
   private executeCommand(command: Command): CommandResponse {
     if (command.kind === "txn") return this.executeTxn(command);
     if (command.kind === "lease") return this.executeLease(command.request);
+    if (command.kind === "erase") {
+      this.erase(command.revision);
+      return this.emptyResponse;
+    }
     if (command.kind === "set") {
       this.settings = { ...this.settings, ...command.settings };
+      this.pasts = evicted(this.pasts, this.settings.history_deployments);
       return this.emptyResponse;
     }
     const ifRevision = command.kind === "deleteRange" ? null : command.ifRevision;
@@ -233,14 +287,36 @@ export class ReferenceStore {
       return operation.kind === "put" ? { kind: "put", modRevision: revision } : { kind: "delete", deleted: count };
     };
     const operations = branch.map(executeOperation);
+    if (changed > 0) this.record(txn.records?.[succeeded ? "then" : "else"]);
     return { ...this.emptyResponse, changed, txn: { succeeded, operations } };
+  }
+
+  private record({ types = [], deployment }: Records = {}): void {
+    const { revision, author, annotation, settings } = this;
+    this.typeChanges = withTypes(this.typeChanges, types, revision);
+    if (deployment === undefined || settings.history_deployments === 0) return;
+    const origin = { revision, author, message: annotation?.message ?? "" };
+    this.pasts = evicted(withDeployment(this.pasts, deployment, origin), settings.history_deployments);
+  }
+
+  /** The newest revision is an edit of each prefix that it has changed, unless it is a deployment of that prefix. */
+  private recordEdit(): void {
+    const { revision, pasts } = this;
+    const keys = this.changesAfter(revision - 1).flatMap((change) => (isUnleased(change) ? change.key : []));
+    const isEdited = (past: Past): boolean =>
+      keys.some((key) => key.startsWith(past.prefix)) && numbered(past)[0]?.revision !== revision;
+    if (pasts.some(isEdited))
+      this.pasts = pasts.map((past) => (isEdited(past) ? withEdit(past, revision, simulation.keptEditsMax) : past));
   }
 
   /** Applies the command, ignoring its condition, and returns the number of changed keys. */
   private change(command: SimpleCommand, revision: number, grantedLease?: number): number {
     if (command.kind !== "put") {
-      const found = this.find(spanOf(command));
+      const span = spanOf(command);
+      const found = this.find(span);
       for (const { key } of found) this.add({ key, version: null, revision, cause: "command" });
+      if (found.length > 0 && span.end !== `${span.start}\0`)
+        this.record({ types: Array.from(this.typesAt(span).keys(), (key) => ({ key, type: null })) });
       return found.length;
     }
     const { key, value, length } = command;
@@ -262,7 +338,17 @@ export class ReferenceStore {
   }
 }
 
-const contents = ["revision", "compactedRevision", "leaseSequence", "keys", "leases", "settings", "policy"] as const;
+const contents = [
+  "revision",
+  "compactedRevision",
+  "leaseSequence",
+  "keys",
+  "leases",
+  "settings",
+  "policy",
+  "typeChanges",
+  "pasts",
+] as const;
 
 /** A copy in which `key` has the value, or is deleted. */
 function withEntry<K, V>(map: ReadonlyMap<K, V>, key: K, value: V | null): ReadonlyMap<K, V> {

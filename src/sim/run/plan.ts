@@ -182,6 +182,8 @@ export interface Plan {
   readonly transactionShare: number;
   /** The share of puts that attach their key to a lease. */
   readonly leasedPutShare: number;
+  /** The share of commands that record types or a deployment, once the feature level permits that. */
+  readonly recordShare: number;
   /** The number of clients that send historical queries. */
   readonly historyReaders: number;
   /** Whether a client reads ranges in the order of creation. */

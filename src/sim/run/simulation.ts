@@ -62,6 +62,7 @@ export function runSeed(
   let failure: Failure | null = null;
   // The reference does not split the responses to history readers into pages.
   if (plan.historyReaders === 0) simulation.pageSizeMax = pick(streamOf(seed, "pages"), [1, 3, Infinity]);
+  simulation.keptEditsMax = pick(streamOf(seed, "edits"), [1, 3, Infinity, Infinity]);
   const marks = new Set<MarkName>();
   simulation.onMark = (name) => marks.add(name);
   try {
@@ -77,7 +78,7 @@ export function runSeed(
     failure = failureOf(error);
     write?.(`failed: ${failure.message}`);
   }
-  simulation.pageSizeMax = Infinity;
+  simulation.pageSizeMax = simulation.keptEditsMax = Infinity;
   simulation.onMark = null;
   return { ...resultOf(cluster, failure, run), marks: [...marks] };
 }

@@ -6,6 +6,7 @@ import type { Random } from "../../lib/random.ts";
 import { defaultSegmentFileLimits, defaultSegmentLimits } from "../../storage/mod.ts";
 import { defaultLimits, type NodeLimits } from "../../store/groups/mod.ts";
 import { defaultDatagramLimits } from "../../transport/mod.ts";
+import { nestedKeys } from "../workload/records.ts";
 import { between, happens, pick, streamOf } from "./random_draws.ts";
 import {
   type DatagramPlan,
@@ -39,6 +40,7 @@ export function drawPlan(seed: number, overrides: PlanOverrides, names: readonly
     leaseShare: pick(streamOf(seed, "leases"), [0, 0, 0.3, 0.8]),
     transactionShare: pick(streamOf(seed, "transactions"), [0, 0, 0.2, 0.5]),
     leasedPutShare: pick(streamOf(seed, "leases of keys"), [0, 0, 0.2, 0.6]),
+    recordShare: pick(streamOf(seed, "records"), [0, 0, 0.15, 0.4]),
     historyReaders: pick(streamOf(seed, "historians"), [0, 0, 1, 2]),
     hasQueueReader: happens(streamOf(seed, "queue reader"), 0.6),
   };
@@ -50,7 +52,7 @@ export function drawPlan(seed: number, overrides: PlanOverrides, names: readonly
     leasesHold: drawn.leaseShare > 0 && happens(streamOf(seed, "clocks"), 0.7),
     ...drawMachines(seed, { wanted: overrides.nodes ?? null, drawn: drawn.nodes, changes: faults.has("members") }),
     clients: overrides.clients ?? drawn.clients,
-    keys: ["a", "b", "c", "d", "e", "f"].slice(0, drawn.keyCount),
+    keys: drawn.recordShare > 0 ? nestedKeys : ["a", "b", "c", "d", "e", "f"].slice(0, drawn.keyCount),
     faultsMs: overrides.faultsMs ?? drawn.faultsMs,
     powerCutAtWrite: overrides.powerCutAtWrite ?? null,
     faults,

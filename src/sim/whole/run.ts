@@ -28,6 +28,7 @@ import { HostLosses, sparePlanOf } from "./spares/host_losses.ts";
 import { SpareCluster } from "./spares/spare_cluster.ts";
 import { oldCopyPlanOf, restoreOldCopy } from "./old_copies.ts";
 import { removalPlanOf, Removals } from "./removals.ts";
+import { Configurations } from "./configurations/configurations.ts";
 import { checkRestore } from "./restore.ts";
 import { strandingPlanOf, strandLeaders } from "./strandings.ts";
 import { upgradeCluster, upgradePlanOf } from "./upgrades.ts";
@@ -53,7 +54,9 @@ export async function runWholeSeed(
   };
   simulation.pageSizeMax = pick(streamOf(seed, "pages"), [1, 2, 3, Infinity, Infinity, Infinity]);
   // In a small budget, ordinary requests wait for their turn, and a revision of a few keys is large.
-  const workBytesMax = pick(streamOf(seed, "memory"), [workBytesMin, 32 * 1024, null, null]);
+  // The smallest budget serves one request at a time, which is too little beside the clients of configurations.
+  const smallest = plan.recordShare > 0 ? 16 * 1024 : workBytesMin;
+  const workBytesMax = pick(streamOf(seed, "memory"), [smallest, 32 * 1024, null, null]);
   if (workBytesMax !== null) cluster.serviceLimits = { workBytesMax };
   // A crowd that reads whole queues would starve all other requests in such a budget.
   const orderedKeysMax = pick(streamOf(seed, "queues"), [0, 1, 20, Infinity]);
@@ -130,6 +133,8 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await workload.startEpisodes();
   workload.startKeyClients();
   workload.startOtherClients();
+  const configurations = plan.recordShare > 0 ? new Configurations(cluster) : null;
+  configurations?.start();
   const endFaults = startFaults(cluster, plan, wholeFaults(workload.operate.bind(workload)));
   const forwardedCalls = plan.faults.has("disconnects") ? new ForwardedCalls(cluster) : null;
   forwardedCalls?.start();
@@ -146,13 +151,15 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await availability.checkLastingFault();
 
   await workload.stop();
+  await configurations?.stop();
+  await configurations?.restoreEach();
   await forwardedCalls?.finish();
   await availability.checkCatchUp();
   await workload.checkResults();
   await workload.checkScheduledBackups();
   await availability.checkLeaks();
   await checkIdleRouters(cluster);
-  if (plan.faults.has("restores")) await checkRestore(cluster);
+  if (plan.faults.has("restores")) await checkRestore(cluster, configurations);
   else await checkGracefulStop(cluster);
 }
 

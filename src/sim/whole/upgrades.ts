@@ -12,6 +12,7 @@ import type { Host } from "../world/host.ts";
 import { plainRoute } from "./calls/admin_calls.ts";
 import { makeCall, plainCall } from "./clients/caller.ts";
 import { Session } from "./clients/session.ts";
+import { Configurations } from "./configurations/configurations.ts";
 import { awaitOneLeader } from "./strandings.ts";
 import type { WholeCluster } from "./world/whole_cluster.ts";
 import type { Build } from "./world/whole_node.ts";
@@ -54,7 +55,14 @@ export async function upgradeCluster(cluster: WholeCluster): Promise<void> {
     await awaitFloor(cluster, hosts);
   }
   check(cluster.groups.of(0).level === floorLevel, "U9", () => "the level has risen above the floor by itself");
+  // Some configurations are applied without records first, and get their types from a later apply.
+  const configurations = new Configurations(cluster);
+  configurations.start();
+  await cluster.sleep(between(random, 0, 1000));
   await raiseToNewest(cluster, random);
+  await cluster.sleep(between(random, 0, 1000));
+  await configurations.stop();
+  await configurations.restoreEach();
   await stopWriting();
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Random } from "../../lib/random.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
-import { floorLevel, fingerprintOf, type RequestId, requestIdText } from "../../wire/mod.ts";
+import { fingerprintOf, type RequestId, requestIdText } from "../../wire/mod.ts";
 import type { WriteRecord } from "../checks/history.ts";
 import { between, happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Host } from "../world/host.ts";
@@ -88,8 +88,8 @@ class Client {
       this.tryRead(this.generator.query(), consistency, attemptsMax);
     } else {
       const batch = happens(random, 0.15) ? random.integer(2, 3) : 1;
-      const mayAnnotate = this.cluster.groups.of(0).level >= floorLevel;
-      const draft = Array.from({ length: batch }, () => this.generator.command({ mayAnnotate }));
+      const { level } = this.cluster.groups.of(0);
+      const draft = Array.from({ length: batch }, () => this.generator.command(level));
       if (happens(random, 0.25)) this.writeOnce(this.withFreshValues(draft));
       else this.tryWrite(() => this.withFreshValues(draft), attemptsMax);
     }

@@ -5,6 +5,7 @@ import { encode } from "../../lib/codec.ts";
 import * as wire from "../../wire/mod.ts";
 import { isQuery, openEnd, type Operation, type Query, type SimpleCommand } from "./operations.ts";
 import { encodeQuery, rangeBytes } from "./queries.ts";
+import { countOf, isRecordKind, type Records, recordsIn, writeRecords } from "./records.ts";
 import { namedValue, type NamedValue, valueBytes, type ValueId } from "./versions.ts";
 
 export interface Condition {
@@ -23,6 +24,8 @@ export interface Transaction {
   /** Puts and deletes have no condition of their own. */
   readonly then: readonly Operation[];
   readonly else: readonly Operation[];
+  /** What each branch records after its operations. Absent unless a branch records something. */
+  readonly records?: { readonly then: Records; readonly else: Records } | undefined;
 }
 
 export type LeaseRequest = Exclude<wire.LeaseCommand, { kind: "expire" | "checkpoint" }>;
@@ -33,6 +36,7 @@ export type KeyCommand = (SimpleCommand | Transaction) & { readonly annotation?:
 export type Command =
   | KeyCommand
   | { readonly kind: "set"; readonly settings: Partial<wire.Settings> }
+  | { readonly kind: "erase"; readonly revision: number }
   | { readonly kind: "lease"; readonly request: LeaseRequest };
 
 /** Reused, because runs make millions of requests. */
@@ -66,17 +70,26 @@ function writeCommand(writer: ByteWriter, command: Command | Query): void {
       return wire.writeTxnQuery(writer, encodeQuery(command));
     case "set":
       return wire.writeSet(writer, command.settings);
+    case "erase":
+      return wire.writeErase(writer, command.revision);
     case "lease": // TTLs may be shorter than users can request, so that many leases expire within a run
       return wire.writeBodyCommand(writer, "lease", encode(wire.leaseCommand, command.request));
     case "txn":
       return wire.writeTxn(writer, {
         compare: command.conditions.map(comparisonOf),
-        then: encodeCommands(command.then, new ByteWriter()),
-        else: encodeCommands(command.else, new ByteWriter()),
+        then: encodeBranch(command.then, command.records?.then),
+        else: encodeBranch(command.else, command.records?.else),
       });
     default:
       unreachable(command);
   }
+}
+
+function encodeBranch(operations: readonly Operation[], records: Records | undefined): Uint8Array {
+  const branch = new ByteWriter();
+  for (const operation of operations) writeCommand(branch, operation);
+  writeRecords(branch, records);
+  return branch.take();
 }
 
 function comparisonOf({ key, end, target, relation, operand }: Condition): wire.Comparison {
@@ -95,9 +108,10 @@ export function encodeOnce(id: wire.RequestId, commands: Uint8Array): Uint8Array
   return shared.take();
 }
 
-/** The command at `cursor`; null unless it is a setting, a transaction or a simple command. */
+/** The command at `cursor`; null unless it is a setting, an erasure, a transaction or a simple command. */
 export function commandAt(cursor: wire.CommandCursor): Command | null {
   if (cursor.kind === "set") return { kind: "set", settings: wire.decodeSettings(cursor.body()) };
+  if (cursor.kind === "erase") return { kind: "erase", revision: wire.decodeErase(cursor.body()) };
   const { annotation } = cursor;
   const command = cursor.kind === "txn" ? transactionAt(cursor) : simpleCommandAt(cursor);
   return command === null || annotation === null ? command : { ...command, annotation };
@@ -105,7 +119,15 @@ export function commandAt(cursor: wire.CommandCursor): Command | null {
 
 function transactionAt(cursor: wire.CommandCursor): Transaction {
   const { compare, then, else: otherwise } = wire.decodeTxn(cursor.body());
-  return { kind: "txn", conditions: compare.map(conditionOf), then: decodeBranch(then), else: decodeBranch(otherwise) };
+  const branches = { then: decodeBranch(then), else: decodeBranch(otherwise) };
+  return withRecords(
+    { kind: "txn", conditions: compare.map(conditionOf), ...branches },
+    { then: recordsIn(then), else: recordsIn(otherwise) },
+  );
+}
+
+export function withRecords(txn: Transaction, records: NonNullable<Transaction["records"]>): Transaction {
+  return countOf(records.then) + countOf(records.else) === 0 ? txn : { ...txn, records };
 }
 
 function simpleCommandAt(cursor: wire.CommandCursor): SimpleCommand | null {
@@ -135,7 +157,7 @@ function conditionOf({ key, end, target, relation, operand }: wire.Comparison): 
 
 function decodeBranch(bytes: Uint8Array): readonly Operation[] {
   const operations: Operation[] = [];
-  for (const cursor = new wire.CommandCursor(bytes); cursor.next();) {
+  for (const cursor = new wire.CommandCursor(bytes); cursor.next() && !isRecordKind(cursor.kind);) {
     const operation = cursor.kind === "query" ? queryOf(cursor.body()) : simpleCommandAt(cursor);
     assert(operation !== null, "clients put nothing else into a transaction");
     operations.push(operation);

@@ -111,8 +111,25 @@ class HistoryReader {
   private drawQuery(): ReadQuery {
     const { random } = this;
     const key = pick(random, this.cluster.plan.keys);
-    const kind = pick(random, ["get", "range", "history", "lastWrite", "rangeHistory", "changes"] as const);
+    const recordKinds = this.cluster.plan.recordShare > 0 ? (["types", "types", "deployments"] as const) : [];
+    const kind = pick(random, [
+      "get",
+      "range",
+      "history",
+      "lastWrite",
+      "rangeHistory",
+      "changes",
+      ...recordKinds,
+    ] as const);
     switch (kind) {
+      case "types": {
+        const [revision = null, since = null] = [0.5, 0.5].map((share) =>
+          happens(random, share) ? this.drawRevision() : null,
+        );
+        return { kind, ...drawRange(random, this.cluster.plan), revision, since };
+      }
+      case "deployments":
+        return { kind, ...drawRange(random, this.cluster.plan) };
       case "get":
         return { kind, key, revision: this.drawRevision() };
       case "range":

@@ -35,6 +35,12 @@ export function spanOf(selection: KeySpan | { readonly key: string }): KeySpan {
   return "key" in selection ? { start: selection.key, end: `${selection.key}\0` } : selection;
 }
 
+export function spanOfPrefix(prefix: string): KeySpan {
+  const head = prefix.replace(/\xff+$/, "");
+  const end = head === "" ? openEnd : head.slice(0, -1) + String.fromCharCode(head.charCodeAt(head.length - 1) + 1);
+  return { start: prefix, end };
+}
+
 export function isIn(key: string, { start, end }: KeySpan): boolean {
   return key >= start && key < end;
 }

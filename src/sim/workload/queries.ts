@@ -4,6 +4,7 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Store } from "../../store/mod.ts";
 import { type KeySpan, type Query, openEnd } from "./operations.ts";
+import type { TypeEntry } from "./records.ts";
 import { type FoundKey, type KeyVersion, versionOf } from "./versions.ts";
 import * as wire from "../../wire/mod.ts";
 
@@ -14,7 +15,15 @@ export type ReadQuery =
   | RangeHistoryQuery
   | WatchQuery
   | CreatedQuery
-  | TurnQuery;
+  | TurnQuery
+  | TypesQuery
+  | ({ readonly kind: "deployments" } & KeySpan);
+
+/** The recorded types of a range. */
+export type TypesQuery = KeySpan & Omit<wire.TypesQuery, keyof KeySpan>;
+
+/** A deployment or a rollback, without its time. */
+export type Deployment = Omit<wire.StoredDeployment, "second">;
 
 /** The oldest or newest keys of a range. */
 export type CreatedQuery = KeySpan & Omit<wire.CreatedQuery, keyof KeySpan>;
@@ -71,6 +80,13 @@ export interface ReadResponse {
   readonly more?: boolean;
   /** Where a watch resumes. */
   readonly next?: wire.ChangesPosition;
+  readonly types?: {
+    readonly entries: readonly TypeEntry[];
+    readonly next: string | null;
+    readonly validUntil: number;
+    readonly isUnchanged: boolean;
+  };
+  readonly prefixes?: readonly { readonly prefix: string; readonly deployments: readonly Deployment[] }[];
 }
 
 /** Reused, because runs make millions of requests. */
@@ -82,6 +98,8 @@ export function encodeQuery(query: ReadQuery): Uint8Array {
   if (query.kind === "changes")
     wire.writeChanges(writer, { ...query, ...rangeBytes(query), authors: true, annotations: true });
   else if (query.kind === "created") wire.writeCreatedQuery(writer, { ...query, ...rangeBytes(query) });
+  else if (query.kind === "types") wire.writeTypesQuery(writer, { ...query, ...rangeBytes(query) });
+  else if (query.kind === "deployments") wire.writeDeploymentsQuery(writer, rangeBytes(query));
   else if (query.kind === "turn")
     wire.writeTurnQuery(writer, { ...query, ...rangeBytes(query), key: wire.keyBytes(query.key) });
   else if (query.kind === "lastWrite") wire.writeLastWriteQuery(writer, { ...query, key: wire.keyBytes(query.key) });
@@ -135,6 +153,19 @@ function decodeResult(query: ReadQuery, response: Uint8Array): ReadResponse {
       if (created === null) return { error: "unordered" };
       const { items, ...counts } = created;
       return { ...counts, found: items.map(foundKeyOf) };
+    }
+    case "types": {
+      const { revision, entries, next, validUntil, isUnchanged } = wire.readTypesResponse(reader);
+      const named = entries.map(({ key, type }) => ({ key: wire.keyText(key), type }));
+      return { revision, types: { entries: named, next: next && wire.keyText(next), validUntil, isUnchanged } };
+    }
+    case "deployments": {
+      const { revision, prefixes } = wire.readDeploymentsResponse(reader);
+      const named = prefixes.map(({ prefix, deployments }) => ({
+        prefix: wire.keyText(prefix),
+        deployments: deployments.map(({ second: _, ...deployment }) => deployment),
+      }));
+      return { revision, prefixes: named };
     }
     case "turn": {
       const { revision, turn } = wire.readTurnResponse(reader);

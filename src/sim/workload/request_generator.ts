@@ -1,10 +1,10 @@
 /** Generates a client's next request at random, with conditions based on what the client last saw. */
 import type { Random } from "../../lib/random.ts";
-import { compareRelations } from "../../wire/mod.ts";
+import { compareRelations, featureLevels, floorLevel } from "../../wire/mod.ts";
 import { annotatedShare, drawAnnotation } from "./annotations.ts";
 import type { CommandResponse } from "./responses.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
-import type { Command, LeaseRequest, Condition, Transaction } from "./commands.ts";
+import { type Command, type LeaseRequest, type Condition, type Transaction, withRecords } from "./commands.ts";
 import {
   type LeaseOptions,
   conflicts,
@@ -14,7 +14,9 @@ import {
   type Query,
   type SimpleCommand,
   type KeySpan,
+  spanOfPrefix,
 } from "./operations.ts";
+import { deployedPrefixes, drawRecords } from "./records.ts";
 import type { Plan } from "../run/plan.ts";
 import { type FoundKey, type KeyVersion, type NamedValue, sealedIds, type ValueId, valueIdBytes } from "./versions.ts";
 
@@ -32,6 +34,7 @@ export class RequestGenerator {
   private readonly leaseRandom: Random;
   private readonly ranges: Random;
   private readonly annotations: Random;
+  private readonly records: Random;
 
   constructor(
     private readonly plan: Plan,
@@ -40,6 +43,7 @@ export class RequestGenerator {
   ) {
     this.leaseRandom = streamOf(plan.seed, `leases of client ${number}`);
     this.annotations = streamOf(plan.seed, `annotations of client ${number}`);
+    this.records = streamOf(plan.seed, `records of client ${number}`);
     this.ranges = streamOf(plan.seed, `ranges of client ${number}`);
     this.transactions = streamOf(plan.seed, `transactions of client ${number}`);
   }
@@ -49,14 +53,38 @@ export class RequestGenerator {
     return { kind: "range", ...drawRange(random, this.plan) };
   }
 
-  /** Values are assigned later: see {@link withValues}. */
-  command({ mayAnnotate }: { readonly mayAnnotate: boolean }): Command {
-    const { leasedPutShare, transactionShare } = this.plan;
+  /** A command of the feature level. Values are assigned later: see {@link withValues}. */
+  command(level: number): Command {
+    const { leasedPutShare, transactionShare, recordShare } = this.plan;
     if (happens(this.leaseRandom, leasedPutShare / 2)) return { kind: "lease", request: this.leaseRequest() };
     const isTransaction = happens(this.transactions, transactionShare);
-    const command = isTransaction ? this.transaction() : this.simple(this.random, { conditions: true });
-    const isAnnotated = mayAnnotate && happens(this.annotations, annotatedShare);
+    const hasRecords = level >= featureLevels.configurations && happens(this.records, recordShare);
+    if (hasRecords && happens(this.records, 0.2)) return this.retentionCommand();
+    const command = hasRecords
+      ? this.recordingTransaction()
+      : isTransaction
+        ? this.transaction()
+        : this.simple(this.random, { conditions: true });
+    const isAnnotated = level >= floorLevel && happens(this.annotations, annotatedShare);
     return isAnnotated ? { ...command, annotation: drawAnnotation(this.annotations) } : command;
+  }
+
+  private retentionCommand(): Command {
+    const { records: random } = this;
+    if (happens(random, 0.25))
+      return { kind: "erase", revision: pick(random, [...this.revisions.values(), impossibleRevision]) };
+    const settings = {
+      history_deployments: pick(random, [0, 1, 2, 2, 3, 3, 10]),
+      history_revisions: pick(random, [1, 2, 5]),
+    };
+    return { kind: "set", settings };
+  }
+
+  private recordingTransaction(): Transaction {
+    const draw = () => drawRecords(this.records, this.plan.keys);
+    const txn = this.transaction();
+    const conditions = happens(this.records, 0.7) ? [] : txn.conditions;
+    return withRecords({ ...txn, conditions }, { then: draw(), else: happens(this.records, 0.3) ? draw() : {} });
   }
 
   private leaseRequest(): LeaseRequest {
@@ -154,7 +182,7 @@ export class RequestGenerator {
 
   /** Each attempt writes unique values, which reveal which attempt took effect. */
   withValues(command: Command, newValue: () => ValueId): Command {
-    if (command.kind === "set" || command.kind === "lease") return command;
+    if (command.kind === "set" || command.kind === "erase" || command.kind === "lease") return command;
     if (command.kind !== "txn") return this.withValue(command, newValue);
     // A repair must not confuse the values of one revision that have the same length and checksum.
     const withValue = (operation: SimpleCommand): SimpleCommand =>
@@ -190,7 +218,8 @@ export class RequestGenerator {
   }
 }
 
-export function drawRange(random: Random, { keys }: Plan): KeySpan {
+export function drawRange(random: Random, { keys, recordShare }: Plan): KeySpan {
+  if (recordShare > 0 && happens(random, 0.6)) return spanOfPrefix(pick(random, deployedPrefixes));
   const start = pick(random, keys);
   return { start, end: String.fromCharCode(start.charCodeAt(0) + random.integer(1, 3)) };
 }

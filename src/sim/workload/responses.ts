@@ -14,6 +14,7 @@ import type { Command, Transaction } from "./commands.ts";
 import { isQuery, type Operation } from "./operations.ts";
 import type { FoundKey } from "./versions.ts";
 import { decodeRead } from "./queries.ts";
+import { countOf } from "./records.ts";
 
 /** The result of a command. */
 export interface CommandResponse extends Pick<CommandResult, "status" | "revision" | "modRevision" | "changed"> {
@@ -64,8 +65,14 @@ function commandResponse(command: Command, reader: ByteReader): CommandResponse 
 function txnResponse(command: Transaction, body: Uint8Array): TxnResponse {
   const { succeeded, operations } = readTxnResult(body);
   const branch = succeeded ? command.then : command.else;
-  assert(operations.length === branch.length, "each operation has one result");
-  return { succeeded, operations: operations.map((result, position) => operationResponse(branch[position], result)) };
+  const recordCount = countOf(command.records?.[succeeded ? "then" : "else"]);
+  assert(operations.length === branch.length + recordCount, "each operation has one result");
+  return {
+    succeeded,
+    operations: operations
+      .slice(0, branch.length)
+      .map((result, position) => operationResponse(branch[position], result)),
+  };
 }
 
 function operationResponse(operation: Operation | undefined, result: TxnOperationResult): OperationResponse {

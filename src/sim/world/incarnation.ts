@@ -1,4 +1,5 @@
 /** One incarnation of a node, from start to crash: a real node on a simulated machine, checked after each turn. */
+import { checkKeptPasts } from "../checks/kept_pasts.ts";
 import { checkOrderMemory } from "../checks/order_costs.ts";
 import { checkRestoredStore } from "../checks/restored_store.ts";
 import { textOf, type NodeEvent } from "../../events/mod.ts";
@@ -196,7 +197,11 @@ export class Incarnation {
       onApplying: (entry) => watched.reference.onApplying(entry, timeline.now),
       onApplied: (entry) => {
         this.observe();
+        const { reference } = watched;
+        const before = reference.store;
         this.environment.onApplied(watched, entry, store);
+        if ((["pasts", "compactedRevision"] as const).some((name) => reference.store[name] !== before[name]))
+          values.inspect(() => checkKeptPasts(store, reference, entry.index));
         watched.safety.applied.onApplied(entry, store.stateHash());
         watched.history.onApplied(entry.index);
         watched.times.onApplied(entry, store);

@@ -1,6 +1,7 @@
 /** What one deployed prefix keeps: its deployments, its other writes, and its readable revisions. It holds no value. */
 import { crc32 } from "../../lib/checksum.ts";
 import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
+import { simulation } from "../../lib/simulation.ts";
 import type { DeploymentsResponse, KeyRange } from "../../wire/mod.ts";
 import { hashOfNumbers, type RecordHash, StateHash } from "../state_hash.ts";
 import type { KeptVersion } from "./kept_versions.ts";
@@ -154,7 +155,8 @@ export class Journal {
     const { edits, gaps } = this;
     const [oldest, next] = edits;
     if (oldest === undefined) return null;
-    if (edits.length <= editLimits.revisionsMax && this.editBytes <= editLimits.bytesMax) return null;
+    const countMax = Math.min(editLimits.revisionsMax, simulation.keptEditsMax);
+    if (edits.length <= countMax && this.editBytes <= editLimits.bytesMax) return null;
     this.dropOldestEdit(oldest);
     const deployment = this.deployments.find(({ revision, isRollback }) => revision > oldest.revision && !isRollback);
     // The state before a deployment stays, so that the deployment can be undone.

@@ -5,7 +5,7 @@
 import { keyRoutes } from "../../../api/key_routes.ts";
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { type RouteName, apiRoutes } from "../../../api/routes.ts";
-import { defaultSpace } from "../../../wire/mod.ts";
+import { defaultSettings, defaultSpace } from "../../../wire/mod.ts";
 import { check } from "../../run/violation.ts";
 import { anyUser, rootOnly } from "../checks/access.ts";
 import { type BackupClaim, checkBackup, floorsBefore } from "../checks/backups.ts";
@@ -35,7 +35,11 @@ export const adminRouteCalls = {
   "GET /v1/settings": (draw) => ({
     ...plainRoute(draw, "GET /v1/settings"),
     isStale: false,
-    expect: ({ settings }) => ({ ...settings, history_age: undefined }),
+    expect: ({ settings }) => ({
+      ...settings,
+      history_age: undefined,
+      history_deployments: (count = defaultSettings.history_deployments) => count === settings.history_deployments,
+    }),
   }),
   "PATCH /v1/settings"(draw) {
     const { space, cluster } = draw.session;

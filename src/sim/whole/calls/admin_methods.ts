@@ -87,8 +87,10 @@ export const adminMethodCalls: Readonly<Record<keyof Admin, CallDraw>> = {
   },
   scrub: (draw) =>
     returning(draw, "POST /v1/scrub", (admin) => admin.scrub({ timeoutMs: 1000 }), { nodes: Array.isArray }),
-  erase: (draw) =>
-    returning(draw, "POST /v1/erase", (admin) => admin.erase({ timeoutMs: 1000 }), { nodes: Array.isArray }),
+  erase(draw) {
+    const options = { timeoutMs: 1000, revision: draw.chance(0.5) ? draw.revision() : undefined };
+    return returning(draw, "POST /v1/erase", (admin) => admin.erase(options), { nodes: Array.isArray });
+  },
   spaces: (draw) =>
     returning(draw, "GET /v1/spaces", (admin) => admin.spaces(), { spaces: { 0: { name: defaultSpace, id: 0 } } }),
   space(draw) {

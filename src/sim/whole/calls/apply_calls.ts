@@ -1,4 +1,6 @@
 /** Applies of the library, which must take effect in one revision and on exactly the state before it (U27). */
+import { isDeepStrictEqual } from "node:util";
+import type { KeyType } from "../../../lib/value_types.ts";
 import type { ApplyConflict, ApplyOptions, ApplyResult, HotfixOptions } from "../../../client/apply/from_object.ts";
 import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { utf8Text } from "../../../lib/key_text.ts";
@@ -6,6 +8,7 @@ import { mark } from "../../../lib/simulation.ts";
 import { annotationOf, keyBytes } from "../../../wire/mod.ts";
 import { matches, show } from "../../checks/matches.ts";
 import type { Change } from "../../model/reference_history.ts";
+import { deploymentsOf } from "../../model/reference_past.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { check } from "../../run/violation.ts";
 import { drawMessage } from "../../workload/annotations.ts";
@@ -14,7 +17,7 @@ import { isIn, type KeySpan, type SimpleCommand, spanOf } from "../../workload/o
 import { compareValues, type NamedValue, namedValue, valueBytes } from "../../workload/versions.ts";
 import type { Draws } from "./draws.ts";
 import { expectCommand } from "./expectations.ts";
-import { listsOneOfEach, newestDeployment, possibleHotfixes, writeOf } from "./hotfix_model.ts";
+import { listsOneOfEach, possibleHotfixes, writeOf } from "./hotfix_model.ts";
 import { annotationOptionsOf, callsOf, type LibraryCall, nameIn, textOf } from "./library_calls.ts";
 import { newRequestId } from "./request_ids.ts";
 import { drawUndo } from "./undo_calls.ts";
@@ -24,13 +27,16 @@ interface Apply {
   readonly span: KeySpan;
   readonly wanted: ReadonlyMap<string, NamedValue>;
   readonly options: ApplyOptions & HotfixOptions & { readonly message?: string | undefined };
+  /** The apply of a view records no types. */
+  readonly usesView: boolean;
   /** Null until the call has returned. It tells the model which of several permitted outcomes to expect. */
   result: ApplyResult | ApplyConflict | null;
 }
 
 interface PlannedKey {
   readonly key: string;
-  readonly fate: "added" | "changed" | "deleted" | "unchanged";
+  /** A key that keeps its text and changes its type is `retyped`. */
+  readonly fate: "added" | "changed" | "retyped" | "deleted" | "unchanged";
 }
 
 /** All keys of this prefix are text. */
@@ -62,7 +68,7 @@ export function drawApply(
   } = {},
 ): LibraryCall {
   const failOnHotfix = draw.chance(0.2) ? undefined : draw.chance(0.4);
-  const wanted = drawWanted(draw, span, keys, {
+  const wanted = drawWanted(draw, keys, {
     keepsAll,
     takesOverHotfixes: failOnHotfix !== false && draw.chance(0.6),
   });
@@ -75,7 +81,7 @@ export function drawApply(
   };
   const values = new Map([...wanted].map(([key, value]) => [nameIn(span, key), textOf(valueBytes(value))]));
   const usesView = draw.chance(0.5);
-  const apply: Apply = { draw, span, wanted, options, result: null };
+  const apply: Apply = { draw, span, wanted, options, usesView, result: null };
   const { identity, reference } = draw.session;
   return {
     input: { prefix: span.start, values: [...values], options },
@@ -102,7 +108,7 @@ export function drawApply(
     // The check of effects covers the permission to write.
     needs: (user) => user.may("read", span),
     tolerates: ["FORBIDDEN", "COMPACTED", "FUTURE_REVISION", "PRECONDITION_FAILED", "UPGRADE_NEEDED"],
-    expect: (store) => expectConflict(store, apply) ?? expectApply(store, apply),
+    expect: (store, next) => expectConflict(store, apply) ?? expectApply(store, next, apply),
   };
 }
 
@@ -124,12 +130,11 @@ function checkRepeat(first: ApplyResult, second: ApplyResult | ApplyConflict | P
 /** With `takesOverHotfixes`, each key that a hotfix has left keeps its state, if an apply can express that state. */
 function drawWanted(
   draw: Draws,
-  span: KeySpan,
   keys: readonly string[],
   { keepsAll, takesOverHotfixes }: { readonly keepsAll: boolean; readonly takesOverHotfixes: boolean },
 ): ReadonlyMap<string, NamedValue> {
   const { store } = draw;
-  const now = { first: store, last: store, newestDeployed: newestDeployment(store, span) };
+  const now = { first: store, last: store, states: [store] };
   const wanted = new Map<string, NamedValue>();
   for (const key of keys) {
     const stored = store.keys.get(key);
@@ -177,7 +182,7 @@ function expectConflict(store: ReferenceStore, apply: Apply): object | null {
   return { ok: false, revision: store.revision, conflicts: areWrites };
 }
 
-function expectApply(store: ReferenceStore, apply: Apply): object {
+function expectApply(store: ReferenceStore, next: ReferenceStore, apply: Apply): object {
   const { draw, span, wanted, options, result } = apply;
   const isGuarded = options.failOnHotfix === true;
   if ([...wanted.keys()].some((key) => (store.keys.get(key)?.lease ?? 0) !== 0))
@@ -187,11 +192,12 @@ function expectApply(store: ReferenceStore, apply: Apply): object {
   const changes = plan.filter(({ fate }) => fate !== "unchanged");
   // An apply that writes nothing reports the revision of its plan, and reads the last writes after that revision.
   const endsWithPlan = result?.revision === store.revision;
-  const newestDeployed = newestDeployment(store, span);
+  const { states } = draw;
   const hotfixesOf = ({ key, fate }: PlannedKey): readonly (Change | null)[] => {
-    if (endsWithPlan) return possibleHotfixes(key, { first: store, last: draw.reference.store, newestDeployed });
+    if (fate === "retyped") return [rollbackOf(store, key)];
+    if (endsWithPlan) return possibleHotfixes(key, { first: store, last: draw.reference.store, states });
     // The transaction proves that a stored key has not changed. A missing key can have come and gone.
-    return possibleHotfixes(key, { first: fate === "added" ? draw.store : store, last: store, newestDeployed });
+    return possibleHotfixes(key, { first: fate === "added" ? draw.store : store, last: store, states });
   };
   const isHotfix = (planned: PlannedKey): boolean => !hotfixesOf(planned).includes(null);
   const reports = changes.map((planned) => hotfixesOf(planned).map((change) => change && reportOf(apply, change)));
@@ -205,16 +211,17 @@ function expectApply(store: ReferenceStore, apply: Apply): object {
   const keepsHotfixes = options.failOnHotfix ?? options.ifRevision === undefined;
   if (keepsHotfixes && changes.some(isHotfix)) return { error: "PRECONDITION_FAILED" };
   if (options.dryRun !== true) {
-    const lastWrites = new Map(store.changesAfter(0).map((change) => [change.key, change]));
-    const adopted = plan.filter(
-      ({ key, fate }) => fate === "unchanged" && lastWrites.get(key)?.annotation?.isDeployment !== true,
-    );
-    const then = [...changes, ...adopted].map(({ key }) => commandOf(apply, key));
-    const annotation = annotationOf(options.message, true) ?? undefined;
-    store.execute({ kind: "txn", conditions: [], then, else: [], annotation });
+    // A user who may write only some keys of the prefix records no deployment, and only the types of those keys.
+    const mayBeLimited = draw.session.identity.user !== "root" && draw.session.cluster.plan.faults.has("rules");
+    const complete = store.copy();
+    complete.execute(transactionOf(store, apply, plan, true));
+    const isLimited = mayBeLimited && (endsWithPlan || !complete.equals(next));
+    store.execute(transactionOf(store, apply, plan, !isLimited));
   }
   const names = (wantedFate: PlannedKey["fate"]): readonly string[] =>
-    changes.flatMap(({ key, fate }) => (fate === wantedFate ? nameIn(span, key) : []));
+    changes.flatMap(({ key, fate }) =>
+      (fate === "retyped" ? "changed" : fate) === wantedFate ? nameIn(span, key) : [],
+    );
   const hotfixes = keepsHotfixes ? [] : areHotfixes;
   return {
     ok: true,
@@ -226,8 +233,60 @@ function expectApply(store: ReferenceStore, apply: Apply): object {
   };
 }
 
+/** A change of the type alone takes back only a rollback that was no part of a deployment. */
+function rollbackOf(store: ReferenceStore, key: string): Change | null {
+  const write = store.changesAfter(0).findLast((change) => change.key === key);
+  const records = store.pasts.flatMap(({ deployments }) => deployments);
+  const isRollback = records.some((one) => one.isRollback && one.revision === write?.revision);
+  return isRollback && write?.annotation?.isDeployment !== true ? (write ?? null) : null;
+}
+
+function transactionOf(
+  store: ReferenceStore,
+  apply: Apply,
+  plan: readonly PlannedKey[],
+  isComplete: boolean,
+): KeyCommand {
+  const { span, options } = apply;
+  const lastWrites = new Map(store.changesAfter(0).map((change) => [change.key, change]));
+  const changes = plan.filter(({ fate }) => fate !== "unchanged");
+  const unchanged = plan.filter(({ fate }) => fate === "unchanged");
+  const adopted = unchanged.filter(({ key }) => lastWrites.get(key)?.annotation?.isDeployment !== true);
+  const written = [...changes, ...adopted].map(({ key }) => key);
+  const stored = store.typesAt(span);
+  const typedKeys = isComplete ? [...new Set([...stored.keys(), ...plan.map(({ key }) => key)])] : written;
+  const types = typedKeys
+    .filter((key) => (store.keys.get(key)?.lease ?? 0) === 0)
+    .map((key) => ({ key, type: typeOf(apply, key) }))
+    .filter(({ key, type }) => !isDeepStrictEqual(type, stored.get(key) ?? null));
+  // A record needs a revision, and so does the first deployment. The result shows in which state the apply has looked for one.
+  const lacksDeployment = (state: ReferenceStore): boolean => deploymentsOf(state, span.start).length === 0;
+  const keepsSome = ({ settings }: ReferenceStore): boolean => settings.history_deployments > 0;
+  const test = apply.result?.revision === store.revision ? "every" : "some";
+  const isFirst = isComplete && apply.draw.states[test](lacksDeployment) && apply.draw.states[test](keepsSome);
+  const keys =
+    written.length === 0 && (types.length > 0 || isFirst) ? unchanged.slice(0, 1).map(({ key }) => key) : written;
+  const deployment = isComplete ? { prefix: span.start, restores: 0 } : undefined;
+  return {
+    ...{ kind: "txn", conditions: [], then: keys.map((key) => commandOf(apply, key)), else: [] },
+    records: { then: { types, deployment }, else: {} },
+    annotation: annotationOf(options.message, true) ?? undefined,
+  };
+}
+
+/** Every slash of a name belongs to that name. */
+function typeOf({ span, wanted, usesView }: Apply, key: string): KeyType | null {
+  const slashes = nameIn(span, key)
+    .split("/")
+    .slice(1)
+    .map((_, position) => position);
+  return usesView || !wanted.has(key) ? null : { type: "string", slashes, numbers: [] };
+}
+
 /** The stored and the wanted keys in order, without those that have a lease. */
-function planOf(store: ReferenceStore, { span, wanted }: Apply): readonly PlannedKey[] {
+function planOf(store: ReferenceStore, apply: Apply): readonly PlannedKey[] {
+  const { span, wanted } = apply;
+  const types = store.typesAt(span);
   const keys = [...new Set([...wanted.keys(), ...store.find(span).map((found) => found.key)])].sort();
   return keys.flatMap((key): readonly PlannedKey[] => {
     const stored = store.keys.get(key);
@@ -235,7 +294,9 @@ function planOf(store: ReferenceStore, { span, wanted }: Apply): readonly Planne
     if (stored === undefined) return [{ key, fate: "added" }];
     if (stored.lease !== 0) return [];
     if (value === undefined) return [{ key, fate: "deleted" }];
-    return [{ key, fate: compareValues(stored, value) === 0 ? "unchanged" : "changed" }];
+    if (compareValues(stored, value) !== 0) return [{ key, fate: "changed" }];
+    const isRetyped = types.has(key) && !isDeepStrictEqual(types.get(key), typeOf(apply, key));
+    return [{ key, fate: isRetyped ? "retyped" : "unchanged" }];
   });
 }
 

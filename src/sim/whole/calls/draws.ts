@@ -51,6 +51,12 @@ export class Draws {
     this.startedAt = session.cluster.timeline.now;
   }
 
+  /** The states since the call was made. */
+  get states(): readonly ReferenceStore[] {
+    const { states } = this.reference;
+    return states.slice(states.lastIndexOf(this.store));
+  }
+
   /** From now on, nothing that has a chance happens, and reads are linearizable. */
   withoutOptions(): this {
     this.hasOptions = false;

@@ -1,5 +1,5 @@
 /** What the reference expects of reads and commands, before a protocol gives the result its form. */
-import { type Change, revisionsOf, versionsOf, unreadable } from "../../model/reference_history.ts";
+import { type Change, keptKeys, oldestOf, revisionsOf, versionsOf, unreadable } from "../../model/reference_history.ts";
 import { expiryAuthor } from "../../../wire/mod.ts";
 import { matches } from "../../checks/matches.ts";
 import { covers } from "../../model/reference_policy.ts";
@@ -40,8 +40,12 @@ export function expectRead(
     tolerates: at === undefined ? [] : ["TIME_UNKNOWN", "COMPACTED"],
     expect(store) {
       // The time is resolved by a read of its own, so the revision in the response may be a later one.
-      if (at !== undefined) return formOf(store.find(spanOf(keys), times.revisionAt(at.getTime(), store.revision)), {});
-      return unreadable(store, revision) ?? formOf(store.find(spanOf(keys), revision), { revision: store.revision });
+      if (at !== undefined)
+        return formOf(keptKeys(store, spanOf(keys), times.revisionAt(at.getTime(), store.revision)), {});
+      return (
+        unreadable(store, revision, spanOf(keys)) ??
+        formOf(keptKeys(store, spanOf(keys), revision), { revision: store.revision })
+      );
     },
   };
 }
@@ -67,12 +71,19 @@ export function pageOf<T>(
 export function expectHistory(
   key: string,
   options: { readonly consistency: string; readonly below: number | undefined; readonly limit: number | undefined },
-  formOf: (versions: ReturnType<typeof pageOf<Change>>, store: ReferenceStore) => unknown,
+  formOf: (
+    versions: ReturnType<typeof pageOf<Change>>,
+    header: Pick<ReferenceStore, "revision" | "compactedRevision">,
+  ) => unknown,
 ): Expectation {
   return {
     needs: (user) => user.may("read", { key }),
     isStale: options.consistency === "stale",
-    expect: (store) => formOf(pageOf(versionsOf(store, key, options.below), options.limit), store),
+    expect: (store) =>
+      formOf(pageOf(versionsOf(store, key, options.below), options.limit), {
+        revision: store.revision,
+        compactedRevision: oldestOf(store, spanOf({ key })),
+      }),
   };
 }
 
@@ -110,7 +121,7 @@ export function expectRangeHistory(
     isStale: consistency === "stale",
     expect(store) {
       const all = revisionsOf(store, { ...span, below, after, author }).flat();
-      const { revision, compactedRevision } = store;
+      const [{ revision }, compactedRevision] = [store, oldestOf(store, span)];
       return (page: ListedPage) => {
         if (page.revision !== revision || page.revisions.length > limit) return false;
         const listed = page.revisions.flatMap((entry) => entry.events.map((event) => ({ ...entry, event })));

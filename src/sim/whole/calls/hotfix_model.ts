@@ -1,10 +1,10 @@
 /** Which keys an apply must report as hotfixes: an independent model of src/client/last_write.ts (U27). */
-import { lacksSeparator } from "../../../lib/key_text.ts";
 import { matches } from "../../checks/matches.ts";
 import type { RecordedTimes } from "../../checks/recorded_times.ts";
-import type { Change } from "../../model/reference_history.ts";
+import { type Change, isUnleased, lastWriteOf, oldestOf } from "../../model/reference_history.ts";
+import { around, numbered } from "../../model/reference_past.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
-import { isIn, type KeySpan } from "../../workload/operations.ts";
+import { spanOf } from "../../workload/operations.ts";
 import { compareValues } from "../../workload/versions.ts";
 import { messageOf } from "./expectations.ts";
 
@@ -14,60 +14,54 @@ export interface ReadInterval {
   readonly last: ReferenceStore;
   /** The revision of the read. Default: the current revision. */
   readonly until?: number;
-  /** See {@link newestDeployment}. */
-  readonly newestDeployed: (key: string) => number;
+  /** All states of the call. It may have read the deployments in any of them. */
+  readonly states: readonly ReferenceStore[];
 }
 
 /** What a read of `key` may find: each hotfix, and null for a write that is no hotfix, or for no write. */
 export function possibleHotfixes(
   key: string,
-  { first, last, until = Infinity, newestDeployed }: ReadInterval,
+  { first, last, until = Infinity, states }: ReadInterval,
 ): readonly (Change | null)[] {
   const changes = last.changesAfter(0).filter((change) => change.key === key && change.revision <= until);
   const initial = changes.findLast(({ revision }) => revision <= first.revision);
   const later = changes.filter(({ revision }) => revision > first.revision);
-  return [initial, ...later].flatMap((change) => {
+  // Once the writes with a lease are compacted, a deployed prefix shows the delete before them.
+  const deletes = [initial, ...later].flatMap((change) => {
+    if (change === undefined || isUnleased(change) || change.revision > last.compactedRevision) return [];
+    const kept = changes.findLast((one) => one.revision < change.revision && isUnleased(one));
+    return kept?.version === null ? kept : [];
+  });
+  const isKept = (change: Change): boolean => lastWriteOf(first, key, change.revision).modRevision === change.revision;
+  const outcomesOf = (change: Change | undefined): readonly (Change | null)[] => {
     if (change === undefined || change.annotation?.isDeployment === true) return [null];
     if ((change.version ?? change.previous)?.lease !== 0) return [null];
-    if (change.version === null && change.revision < newestDeployed(key)) return [null];
+    const acceptances = change.version === null ? states.filter((state) => isAccepted(state, change, until)) : [];
+    if (acceptances.length === states.length) return [null];
     // A compaction erases a delete.
-    if (change.version === null && change.revision <= first.compactedRevision) return [null];
+    if (change.version === null && change.revision <= first.compactedRevision && !isKept(change)) return [null];
     const history = changes.filter(({ revision }) => revision <= change.revision);
     const deployedAt = history.findLastIndex(({ annotation }) => annotation?.isDeployment === true);
     const since = history.slice(deployedAt + 1);
     const isUndone = haveSameValue(history[deployedAt]?.version ?? null, change.version);
-    if (since.length <= undoneWritesMax && since.every(({ revision }) => revision > last.compactedRevision))
+    const hasLeases = since.some(({ version, previous }) => (version?.lease ?? 0) + (previous?.lease ?? 0) > 0);
+    const oldest = hasLeases
+      ? last.compactedRevision
+      : Math.max(...states.map((state) => oldestOf(state, spanOf({ key }))));
+    if (acceptances.length === 0 && since.length <= undoneWritesMax && since.every(({ revision }) => revision > oldest))
       return [isUndone ? null : change];
     // The history may end before the deployment, or at an erased delete.
     return isUndone || change.version === null ? [change, null] : [change];
+  };
+  return [initial, ...later, ...deletes].flatMap(outcomesOf);
+}
+
+/** Whether the deployment that is in effect at `until` is newer than the delete, and so has accepted it. */
+function isAccepted({ pasts }: ReferenceStore, { key, revision }: Change, until: number): boolean {
+  return around(pasts, spanOf({ key })).some((past) => {
+    const inEffect = past.deployments.find((one) => one.revision <= until)?.number;
+    return numbered(past).some((one) => one.number === inEffect && one.revision > revision);
   });
-}
-
-/**
- * For a key, the newest deployment that has accepted its older deletes, or 0. Only the keys that `span` has at `revision`
- * show a deployment, which is known to cover the innermost folder around its remaining keys.
- */
-export function newestDeployment(
-  store: ReferenceStore,
-  span: KeySpan,
-  revision = store.revision,
-): (key: string) => number {
-  const changes = store.changesAfter(0).filter((change) => isIn(change.key, span) && change.revision <= revision);
-  const latest = [...new Map(changes.map((change) => [change.key, change])).values()];
-  const deployed = latest.filter(
-    ({ version, annotation }) => version?.lease === 0 && annotation?.isDeployment === true,
-  );
-  const deployments = [...Map.groupBy(deployed, (change) => change.revision)];
-  return (key) => Math.max(0, ...deployments.flatMap(([at, written]) => (isInFolderOf(written, key) ? at : [])));
-}
-
-/** Whether `key` begins with each prefix that all `written` keys share and that ends with a separator. */
-function isInFolderOf(written: readonly Change[], key: string): boolean {
-  const textOf = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
-  const [first = "", ...others] = written.map((change) => textOf(change.key));
-  return Array.from({ length: first.length }, (_, at) => first.slice(0, at + 1))
-    .filter((prefix) => !lacksSeparator(prefix) && others.every((other) => other.startsWith(prefix)))
-    .every((folder) => textOf(key).startsWith(folder));
 }
 
 /** The apply looks this far back for the last deployment. */

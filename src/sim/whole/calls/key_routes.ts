@@ -28,6 +28,7 @@ import {
 } from "./expectations.ts";
 import { type RouteArguments, keyFields, keyParameters, routeCall } from "./http.ts";
 
+/** Watchers and the clients of configurations call the other routes. */
 export const keyRouteCalls: Readonly<
   Record<
     Exclude<keyof typeof keyRoutes, "GET /v1/watch" | "GET /v1/document" | "GET /v1/deployments" | "GET /v1/types">,

@@ -1,4 +1,5 @@
 /** The calls of the client library for keys and leases. */
+import { isDeepStrictEqual } from "node:util";
 import { type AnnotationOptions, asDeployment } from "../../../client/annotations.ts";
 import type { CallOptions, RepeatOptions, WatchSelection } from "../../../client/calls.ts";
 import type { Client } from "../../../client/client.ts";
@@ -40,7 +41,7 @@ import {
   expectLeases,
   messageOf,
 } from "./expectations.ts";
-import { expectedResponse, unreadable } from "../../model/reference_history.ts";
+import { expectedResponse, keptKeys, unreadable } from "../../model/reference_history.ts";
 import { KeyValue } from "../../../client/keys/key_value.ts";
 import { oneOf } from "../../checks/matches.ts";
 import { newRequestId, outcomeOfBoth } from "./request_ids.ts";
@@ -136,10 +137,12 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
       needs: (user) => user.may("read", range),
       tolerates: ["COMPACTED", "FUTURE_REVISION"],
       expect(store) {
-        const keys = new Set([from, until].flatMap((at) => store.find(range, at).map(({ key }) => key)));
+        const keys = new Set([from, until].flatMap((at) => keptKeys(store, range, at).map(({ key }) => key)));
         return [...keys].toSorted().flatMap((key) => {
-          const [before, after] = [from, until].map((at) => store.find(range, at).find((one) => one.key === key));
-          return before?.version.value === after?.version.value
+          const [before, after] = [from, until].map((at) => keptKeys(store, range, at).find((one) => one.key === key));
+          const [old, type] = [from, until].map((at) => store.typesAt(range, at).get(key));
+          // The first type of a key is no difference.
+          return before?.version.value === after?.version.value && (old === undefined || isDeepStrictEqual(old, type))
             ? []
             : [{ before: itemOf(before), after: itemOf(after) }];
         });
@@ -471,6 +474,8 @@ function stepOf(operation: Operation): TxnStep {
 function revertOne(draw: Draws): LibraryCall {
   const key = draw.key();
   const [before, after] = [draw.revision(), Infinity].map((at) => draw.store.find(spanOf({ key }), at)[0]?.version);
+  // A key that has existed at neither revision is no difference.
+  if (before === undefined && after === undefined) return read(draw);
   const bytes = keyBytes(key);
   const ifRevision = after?.modRevision ?? 0;
   const command =

@@ -1,14 +1,17 @@
 /** Undos of applies. An undo takes one revision, and an atomic undo reverts every key or none (U28). */
+import { isDeepStrictEqual } from "node:util";
 import { ProaError } from "../../../lib/errors.ts";
 import { mark } from "../../../lib/simulation.ts";
 import { annotationOf } from "../../../wire/mod.ts";
 import type { Change } from "../../model/reference_history.ts";
+import { deploymentsOf } from "../../model/reference_past.ts";
+import type { Records } from "../../workload/records.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { drawMessage } from "../../workload/annotations.ts";
 import { isIn, type KeySpan, type SimpleCommand } from "../../workload/operations.ts";
 import { compareValues, type KeyVersion } from "../../workload/versions.ts";
 import type { Draws } from "./draws.ts";
-import { listsOneOfEach, newestDeployment, possibleHotfixes } from "./hotfix_model.ts";
+import { listsOneOfEach, possibleHotfixes } from "./hotfix_model.ts";
 import { type LibraryCall, nameIn } from "./library_calls.ts";
 
 /** Undoes the last apply of the session, sometimes for the second time. Null if the session has no such apply. */
@@ -30,10 +33,14 @@ export function drawUndo(draw: Draws): LibraryCall | null {
     const expect = (): object => ({ skipped: [], revisions: undefined });
     return { input, send: (_client, limits) => result.undo({ ...limits, ...options }), needs: null, expect };
   }
-  // An adopted key has kept its value, so the undo leaves it alone.
-  const changes = draw.store
-    .changesAfter(result.revision - 1)
-    .filter(({ revision, version, previous }) => revision === result.revision && !hasValueOf(previous, version));
+  const typeAt = (store: ReferenceStore, key: string, revision: number) => store.typesAt(span, revision).get(key);
+  const isRetyped = (key: string, revision: number, store = draw.store): boolean =>
+    !isDeepStrictEqual(typeAt(store, key, result.revision - 1), typeAt(store, key, revision));
+  // An adopted key has kept its value and has at most got its first type, so the undo does not write it.
+  const changes = draw.store.changesAfter(result.revision - 1).filter(({ key, revision, version, previous }) => {
+    const hadType = typeAt(draw.store, key, result.revision - 1) !== undefined;
+    return revision === result.revision && (!hasValueOf(previous, version) || (hadType && isRetyped(key, revision)));
+  });
   return {
     input,
     async send(_client, limits) {
@@ -50,8 +57,14 @@ export function drawUndo(draw: Draws): LibraryCall | null {
     needs: (user) => user.may("read", span),
     tolerates: ["FORBIDDEN", "COMPACTED"],
     expect(store, next) {
+      const lacksOldType = (state: ReferenceStore, { key }: Change): boolean =>
+        isRetyped(key, result.revision, state) && isRetyped(key, state.revision, state);
+      const needsWrite = (change: Change): boolean =>
+        hasValueOf(change.previous, store.keys.get(change.key) ?? null)
+          ? change.previous !== null && lacksOldType(store, change)
+          : isAsApplied(change, store);
       const isWritten = (change: Change): boolean =>
-        isAsApplied(change, store) && (isAtomic || !mayBeSkipped(draw, change, store, next));
+        needsWrite(change) && (isAtomic || !mayBeSkipped(draw, change, store, next));
       const written = changes.filter(isWritten);
       const others = changes.filter((change) => !written.includes(change));
       if (isAtomic && others.some(({ key, previous }) => !hasValueOf(previous, store.keys.get(key) ?? null)))
@@ -59,11 +72,22 @@ export function drawUndo(draw: Draws): LibraryCall | null {
       const isDeployment =
         options.asDeployment && restoresNoHotfix(draw, { span, revision: result.revision, written }, store, next);
       const annotation = annotationOf(options.message, isDeployment) ?? undefined;
-      store.execute({ kind: "txn", conditions: [], then: written.map(revertOf), else: [], annotation });
+      const records = { then: recordsOf(store, next, span), else: {} };
+      store.execute({ kind: "txn", conditions: [], then: written.map(revertOf), else: [], records, annotation });
+      if (written.some((change) => lacksOldType(store, change))) return { error: "a key lacks its old type" };
       if (isAtomic) return { skipped: [], revisions: undefined };
       const reports = others.map((change) => reportsOf(draw, change, nameIn(span, change.key)));
       return { skipped: (names: readonly string[]) => listsOneOfEach(reports, names), revisions: undefined };
     },
+  };
+}
+
+/** What the revision after `store` records for the prefix. */
+function recordsOf(store: ReferenceStore, next: ReferenceStore, span: KeySpan): Records {
+  const [own] = deploymentsOf(next, span.start).filter(({ revision }) => revision > store.revision);
+  return {
+    types: next.typeChanges.filter(({ key, revision }) => revision > store.revision && isIn(key, span)),
+    deployment: own?.isRollback === true ? { prefix: span.start, restores: own.number } : undefined,
   };
 }
 
@@ -93,7 +117,7 @@ function restoresNoHotfix(
   next: ReferenceStore,
 ): boolean {
   const until = revision - 1;
-  const interval = { first: draw.store, last: store, until, newestDeployed: newestDeployment(store, span, until) };
+  const interval = { first: draw.store, last: store, until, states: draw.states };
   const restored = written.map(({ key }) => possibleHotfixes(key, interval));
   if (restored.some((hotfixes) => !hotfixes.includes(null))) return false;
   const hasLaterDelete = store.changesAfter(revision).some(({ key, version }) => version === null && isIn(key, span));

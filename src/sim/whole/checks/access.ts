@@ -71,6 +71,7 @@ export function mayRun(command: Command | Query): Requirement {
         const attached = kind === "grant" ? [] : store.keysOn(id);
         return attached.every(isWritable) || (kind === "renew" && attached.some(isWritable));
       }
+      case "erase":
       case "set":
         return false;
     }

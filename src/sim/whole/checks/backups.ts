@@ -2,6 +2,7 @@
 import { missingSpaces } from "../../../recovery/backup_reader.ts";
 import { BackupFile, fileOfBytes } from "../../../storage/mod.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
+import { checkLeftovers } from "../../checks/kept_pasts.ts";
 import { check } from "../../run/violation.ts";
 import type { Ledger } from "./ledger.ts";
 import { storeOf } from "../../../recovery/survivor.ts";
@@ -32,6 +33,7 @@ export function checkBackup(ledger: Ledger, bytes: Uint8Array, { space, floors, 
     const { reference, safety } = ledger.of(name);
     const [{ index }, store] = [saved.meta, storeOf(saved)];
     if (index > 0) safety.applied.onRestored(index, store.recomputeStateHash());
+    checkLeftovers(store, reference.stateAt(reference.positionOf(index)));
     check(
       reference.positionOf(index) >= (floors.get(name) ?? 0),
       "U14",

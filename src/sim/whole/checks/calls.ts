@@ -259,6 +259,7 @@ export function runAt(
   const store = before.copy();
   const next = reference.states[position + 1] ?? before;
   store.entry = next.entry;
+  store.author = next.author; // the check of effects compares it with the user
   const expected = call.expect?.(store, next);
   return {
     expected,

@@ -16,6 +16,7 @@ import { holdLock, keepLease, keepRegistered } from "../clients/lock_holders.ts"
 import { PeriodicJobs } from "../clients/periodic_job.ts";
 import { Session } from "../clients/session.ts";
 import { asRoot } from "../clients/workload.ts";
+import { configurationCalls } from "../configurations/calls.ts";
 import { type LibraryWrite, namesOf } from "../library_writes.ts";
 import { awaitOneLeader } from "../strandings.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
@@ -70,6 +71,9 @@ function stepsOf(counter: Counter): Readonly<Record<Exclude<LibraryWrite, WriteW
     "Client.incr": (session) => counter.add(session),
     "Client.apply": applyAndUndo,
     "Client.apply().undo": applyAndUndo,
+    "Client.rollback": async (session) => {
+      for (const call of [configurationCalls.apply, configurationCalls.rollback]) await makeCall(session, call);
+    },
     "View.put": library("view.put", "view.delete"),
     "View.delete": library("view.put", "view.delete"),
     "View.update": library("view.put", "update"),

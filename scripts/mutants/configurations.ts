@@ -1,0 +1,142 @@
+/** Bugs in the recorded types, in the kept deployments, and in the readers of a typed document. */
+import { type Edit, type Mutant, mutant, wholeMutant } from "./mutant.ts";
+
+const types = "src/store/key_types.ts";
+const past = "src/store/past/past.ts";
+const journal = "src/store/past/journal.ts";
+const guard = "src/service/type_guard.ts";
+const follower = "src/client/watch/typed_keys.ts";
+const documents = "src/service/keys/documents.ts";
+
+/** Without faults, the clients make the most calls. */
+function calm(name: string, edit: Edit): Mutant {
+  return { ...wholeMutant(name, edit), faults: [] };
+}
+
+export const configurationMutants: readonly Mutant[] = [
+  mutant("types: the delete of a range leaves them", {
+    file: "src/store/range_delete.ts",
+    find: "deleted > 0 && !isSingleKey(range)",
+    replace: "false",
+  }),
+  mutant("types: a branch without a change records them", {
+    file: "src/store/txn.ts",
+    find: "if (this.changed === 0) return;",
+    replace: "",
+  }),
+  mutant("types: a compaction ignores the kept deployments", {
+    file: "src/store/key_space.ts",
+    find: "oldestOf: this.past.oldestRevisionOf",
+    replace: "oldestOf: () => target",
+  }),
+  mutant("types: a page stays valid after a change", {
+    file: types,
+    find: "Math.min(page.validUntil, version.revision - 1)",
+    replace: "Math.min(page.validUntil, version.revision)",
+  }),
+  mutant("past: a put by hand is not recorded", {
+    file: "src/store/commands.ts",
+    find: "keys.past.recordNow();",
+    replace: "void 0;",
+  }),
+  mutant("past: the delete of a range is not recorded", {
+    file: "src/store/commands.ts",
+    find: "if (result.changed > 0) yield* keys.past.record(budget);",
+    replace: "",
+  }),
+  mutant("past: a lower setting evicts nothing", {
+    file: "src/store/commands.ts",
+    find: "yield* keys.past.limit(state.settings.history_deployments, budget);",
+    replace: "",
+  }),
+  mutant("past: the state before the oldest deployment is dropped", {
+    file: journal,
+    find: "(numbered.at(-count)?.revision ?? 0) - 1",
+    replace: "(numbered.at(-count)?.revision ?? 0)",
+  }),
+  mutant("past: a merged edit hides the state before a deployment", {
+    file: journal,
+    find: "(deployment?.revision ?? Infinity) - 1)",
+    replace: "deployment?.revision ?? Infinity)",
+  }),
+  mutant("past: a rollback counts as a deployment", {
+    file: past,
+    find: "if (restores === 0) journal.addDeployment(origin);",
+    replace: "if (true) journal.addDeployment(origin);",
+  }),
+  mutant("past: a prefix ignores the needs of the prefix around it", {
+    file: past,
+    find: "journal !== null; journal = journal.parent) {\n      if (from > journal.floor",
+    replace: "journal !== null; journal = null) {\n      if (from > journal.floor",
+  }),
+  mutant("past: an eviction frees no version", {
+    file: past,
+    find: "yield* this.sweep(journal.range, budget);",
+    replace: "",
+  }),
+  mutant("past: keys with a lease are kept", {
+    file: past,
+    find: "!versions.isTombstone(row) && versions.rows.lease(row) === 0",
+    replace: "!versions.isTombstone(row)",
+  }),
+  mutant("past: a range beyond the prefix is served", {
+    file: past,
+    find: ".filter((journal) => journal.contains(range))",
+    replace: "",
+  }),
+  mutant("past: an erasure drops nothing", {
+    file: "src/store/key_space.ts",
+    find: "yield* this.past.erase(Math.min(revision, this.history.compactedRevision), budget);",
+    replace: "",
+  }),
+  mutant("past: a message loses its byte order mark", {
+    file: "src/wire/common_fields.ts",
+    find: "ignoreBOM: true",
+    replace: "ignoreBOM: false",
+  }),
+  calm("type guard: it refuses the puts of etcd", {
+    file: guard,
+    find: "request.isFromEtcd === true || ",
+    replace: "",
+  }),
+  calm("type guard: it ignores transactions", {
+    file: guard,
+    find: "misfitOfBranch(txn.then, index, find) ?? ",
+    replace: "",
+  }),
+  calm("type guard: it ignores an apply in flight", {
+    file: guard,
+    find: "if (retyping !== null) this.inFlight.add(retyping);",
+    replace: "",
+  }),
+  calm("document: a follower keeps its first types", {
+    file: follower,
+    find: "knownUntil === null || revision > knownUntil",
+    replace: "knownUntil === null",
+  }),
+  calm("document: a follower ignores a change of only types", {
+    file: follower,
+    find: "(types !== null && !haveSameTypes(types, this.types))",
+    replace: "false",
+  }),
+  calm("document: a node serves the document that it knows", {
+    file: documents,
+    find: "isUsable && state.revision >= newest",
+    replace: "isUsable",
+  }),
+  calm("document: a compaction confirms the known document", {
+    file: documents,
+    find: "if (summary === null || summary.count > 0) return null;",
+    replace: "if (summary === null) return revision + 1;\n    if (summary.count > 0) return null;",
+  }),
+  calm("document: an old revision has the current types", {
+    file: "src/service/keys/render_document.ts",
+    find: "revision: this.revision, since: null",
+    replace: "revision: null, since: null",
+  }),
+  calm("rollback: it restores no nulls", {
+    file: "src/client/apply/rollback.ts",
+    find: "return { prefix, puts, nulls };",
+    replace: "return { prefix, puts };",
+  }),
+];

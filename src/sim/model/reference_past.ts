@@ -1,0 +1,136 @@
+/** The recorded types and the kept deployments: an independent model of src/store/key_types.ts and src/store/past. */
+import { isDeepStrictEqual } from "node:util";
+import type { KeyType } from "../../lib/value_types.ts";
+import { isIn, type KeySpan, spanOfPrefix } from "../workload/operations.ts";
+import type { Deployment } from "../workload/queries.ts";
+import type { TypeEntry } from "../workload/records.ts";
+
+/** Only an erasure removes one from the model. */
+export interface TypeChange extends TypeEntry {
+  readonly revision: number;
+}
+
+/** A deployed prefix. */
+export interface Past {
+  readonly prefix: string;
+  /** The oldest revision that stays readable after a compaction. */
+  readonly floor: number;
+  /** The number of the newest deployment, which an erasure may have removed. */
+  readonly lastNumber: number;
+  /** With the rollbacks, newest first. */
+  readonly deployments: readonly Deployment[];
+  /** The other revisions that have changed a key without a lease, oldest first. */
+  readonly edits: readonly number[];
+  /** The revisions from `from` up to, but not including, `to` belong to a merged edit, and are not readable. */
+  readonly merged: readonly { readonly from: number; readonly to: number }[];
+}
+
+/** The types of a span at `revision`, in key order. */
+export function typesAt(changes: readonly TypeChange[], span: KeySpan, revision: number): ReadonlyMap<string, KeyType> {
+  const newest = new Map(changes.filter((one) => one.revision <= revision).map(({ key, type }) => [key, type]));
+  const entries = [...newest].flatMap(([key, type]) =>
+    type !== null && isIn(key, span) ? [[key, type] as const] : [],
+  );
+  return new Map(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+/** `changes` with those entries that differ from the current types. A revision has at most one change of a key. */
+export function withTypes(
+  changes: readonly TypeChange[],
+  entries: readonly TypeEntry[],
+  revision: number,
+): readonly TypeChange[] {
+  let after = changes;
+  for (const { key, type } of entries) {
+    const typeIn = (list: readonly TypeChange[]): KeyType | null =>
+      list.findLast((one) => one.key === key)?.type ?? null;
+    if (isDeepStrictEqual(typeIn(after), type)) continue;
+    after = after.filter((one) => one.key !== key || one.revision !== revision);
+    if (!isDeepStrictEqual(typeIn(after), type)) after = [...after, { key, type, revision }];
+  }
+  return after === changes ? after : after.toSorted((a, b) => a.revision - b.revision || (a.key < b.key ? -1 : 1));
+}
+
+/** `pasts` after a revision that has deployed `prefix`, or has restored one of its deployments. */
+export function withDeployment(
+  pasts: readonly Past[],
+  { prefix, restores }: { readonly prefix: string; readonly restores: number },
+  origin: Pick<Deployment, "revision" | "author" | "message">,
+): readonly Past[] {
+  const old = pasts.find((one) => one.prefix === prefix) ?? {
+    prefix,
+    floor: origin.revision - 1,
+    lastNumber: 0,
+    deployments: [],
+    edits: [],
+    merged: [],
+  };
+  const isRollback = restores > 0;
+  if (restores > old.lastNumber) return pasts;
+  const lastNumber = old.lastNumber + (isRollback ? 0 : 1);
+  const deployments = [{ number: restores || lastNumber, isRollback, ...origin }, ...old.deployments];
+  return [...pasts.filter((one) => one !== old), { ...old, lastNumber, deployments }].sort((a, b) =>
+    a.prefix < b.prefix ? -1 : 1,
+  );
+}
+
+/** Keeps the newest `count` deployments of each prefix. */
+export function evicted(pasts: readonly Past[], count: number): readonly Past[] {
+  if (pasts.every((past) => count > 0 && numbered(past).length <= count)) return pasts;
+  return pasts.flatMap((past) => {
+    if (count === 0) return [];
+    const kept = numbered(past);
+    return kept.length <= count ? past : withFloor(past, (kept[count - 1]?.revision ?? 0) - 1);
+  });
+}
+
+export function withFloor(past: Past, floor: number): Past {
+  if (floor <= past.floor) return past;
+  return {
+    ...past,
+    floor,
+    deployments: past.deployments.filter(({ revision }) => revision > floor),
+    edits: past.edits.filter((revision) => revision > floor),
+    merged: past.merged.filter(({ to }) => to > floor),
+  };
+}
+
+/** `past` after an edit. Beyond `countMax` edits, the oldest is merged, but the state before a deployment stays. */
+export function withEdit(past: Past, revision: number, countMax: number): Past {
+  const edits = [...past.edits, revision];
+  if (edits.length <= countMax) return { ...past, edits };
+  const [from = 0, next = 0] = edits;
+  const later = numbered(past).flatMap((one) => (one.revision > from ? one.revision - 1 : []));
+  return { ...past, edits: edits.slice(1), merged: [...past.merged, { from, to: Math.min(next, ...later) }] };
+}
+
+/** Whether a compaction leaves any of the revisions from `from` up to, but not including, `to` readable. */
+export function showsAny({ floor, merged }: Past, from: number, to = from + 1): boolean {
+  const candidates = [Math.max(from, floor), ...merged.map((one) => one.to)];
+  const isMerged = (revision: number): boolean => merged.some((one) => one.from <= revision && revision < one.to);
+  return candidates.some((revision) => revision >= Math.max(from, floor) && revision < to && !isMerged(revision));
+}
+
+/** With the rollbacks, newest first. */
+export function deploymentsOf({ pasts }: { readonly pasts: readonly Past[] }, prefix: string): readonly Deployment[] {
+  return pasts.find((past) => past.prefix === prefix)?.deployments ?? [];
+}
+
+/** Without the rollbacks. */
+export function numbered({ deployments }: Pick<Past, "deployments">): readonly Deployment[] {
+  return deployments.filter(({ isRollback }) => !isRollback);
+}
+
+/** The oldest revision that a deployed prefix keeps of the whole span; Infinity if no prefix contains the span. */
+export function floorOf(pasts: readonly Past[], span: KeySpan): number {
+  return Math.min(...around(pasts, span).map(({ floor }) => floor));
+}
+
+/** The prefixes that contain the whole span. */
+export function around(pasts: readonly Past[], { start, end }: KeySpan): readonly Past[] {
+  return pasts.filter(({ prefix }) => start < end && prefix <= start && end <= spanOfPrefix(prefix).end);
+}
+
+export function overlapping(pasts: readonly Past[], { start, end }: KeySpan): readonly Past[] {
+  return pasts.filter(({ prefix }) => start < end && prefix < end && start < spanOfPrefix(prefix).end);
+}

@@ -1,0 +1,301 @@
+/** The calls that deploy, edit and read a typed configuration, and what the reference expects of them (U32 to U34). */
+import { isDeepStrictEqual } from "node:util";
+import type { Schema } from "../../../client/views/codec.ts";
+import { featureLevels, keyBytes } from "../../../wire/mod.ts";
+import { matches, oneOf } from "../../checks/matches.ts";
+import { unreadable } from "../../model/reference_history.ts";
+import { deploymentsOf, numbered, overlapping } from "../../model/reference_past.ts";
+import type { ReferenceStore } from "../../model/reference_store.ts";
+import { isIn, noLease, spanOfPrefix } from "../../workload/operations.ts";
+import type { Deployment } from "../../workload/queries.ts";
+import { rootOnly } from "../checks/access.ts";
+import type { Call } from "../checks/calls.ts";
+import type { CallDraw, Draws } from "../calls/draws.ts";
+import { plainRoute } from "../calls/admin_calls.ts";
+import { etcdCall, etcdFailure, etcdRangeOf } from "../calls/etcd.ts";
+import { plainEtcdCalls } from "../calls/etcd_keys.ts";
+import { routeCall } from "../calls/http.ts";
+import { callOf } from "../calls/library_calls.ts";
+import {
+  canonical,
+  documentAt,
+  documentKeys,
+  drawDocument,
+  drawText,
+  drawVariant,
+  fits,
+  outerPrefix,
+  prefixes,
+  textsAt,
+  textsOf,
+} from "./documents.ts";
+
+/** Accepts every document, and declares no types. */
+export const documentSchema: Schema<unknown, string> = {
+  "~standard": { validate: (document) => ({ value: canonical(document) }) },
+};
+
+/** A concurrent writer can outlast all attempts of an apply, and a compaction can overtake its plan. */
+const raceErrors = ["PRECONDITION_FAILED", "COMPACTED"] as const;
+const unexplained = { error: "the state does not fit the call" };
+
+export function applyCall(draw: Draws, prefix = draw.of(prefixes)): Call {
+  const current = documentAt(draw.store, prefix);
+  const isWhole = draw.store.keys.has("cfg/db/port");
+  const document = isWhole && draw.chance(0.4) ? drawVariant(draw, current, prefix) : drawDocument(draw, prefix);
+  const message = newMessage(draw);
+  const mustRecord = draw.session.cluster.groups.of(0).level >= featureLevels.configurations;
+  const hasTexts = (store: ReferenceStore): boolean =>
+    isDeepStrictEqual(textsAt(store, prefix), textsOf(document, prefix));
+  const hasDocument = (store: ReferenceStore): boolean => canonical(documentAt(store, prefix)) === canonical(document);
+  const isApplied = (store: ReferenceStore): boolean =>
+    hasTexts(store) && (hasDocument(store) || (!mustRecord && store.typesAt(spanOfPrefix(prefix)).size === 0));
+  return callOf(draw, "apply of a document", {
+    input: { prefix, document: canonical(document), message },
+    send: (client, { signal }) =>
+      client.apply(prefix, document, { signal, message, failOnHotfix: false, allowShrink: true }),
+    needs: rootOnly,
+    tolerates: raceErrors,
+    expect(store, next) {
+      if (!isRevisionOf(store, next, { prefix, message }))
+        return isApplied(store) ? { revision: store.revision } : unexplained;
+      const own = deploymentAt(next, prefix);
+      const isNumbered = own?.isRollback === false || !mustRecord || next.settings.history_deployments === 0;
+      if (!isApplied(next) || !isNumbered) return unexplained;
+      Object.assign(store, next);
+      // The number is read after the write.
+      return { revision: next.revision, deployment: oneOf(own?.number, undefined) };
+    },
+  });
+}
+
+/** Restores the deployment with this number, or else the one before the deployment in effect. */
+export function rollbackCall(
+  draw: Draws,
+  prefix: string,
+  number: number | undefined,
+  { dryRun = false, failOnHotfix = false } = {},
+): Call {
+  const message = newMessage(draw);
+  const span = spanOfPrefix(prefix);
+  const isRestored = (store: ReferenceStore, { revision }: Deployment): boolean =>
+    isDeepStrictEqual(textsAt(store, prefix), textsAt(store, prefix, revision)) &&
+    canonical(documentAt(store, prefix)) === canonical(documentAt(store, prefix, revision));
+  const targetIn = (store: ReferenceStore): Deployment | undefined => {
+    const deployments = deploymentsOf(store, prefix);
+    const inEffect = deployments.findIndex((one) => !one.isRollback && one.number === deployments[0]?.number);
+    const wanted = number ?? deployments[inEffect + 1]?.number;
+    return numbered({ deployments }).find((one) => one.number === wanted);
+  };
+  return callOf(draw, "rollback", {
+    input: { prefix, number, message, dryRun, failOnHotfix },
+    send: (client, limits) => client.rollback(prefix, { ...limits, deployment: number, message, dryRun, failOnHotfix }),
+    needs: (user) => user.may("write", span),
+    tolerates: raceErrors,
+    expect(store, next) {
+      const isOwn = isRevisionOf(store, next, { prefix, message });
+      // The deployment may be evicted between the plan and its transaction.
+      const target = targetIn(store) ?? (isOwn ? targetIn(draw.store) : undefined);
+      if (target === undefined) return { error: "NOT_FOUND" };
+      if (failOnHotfix && losesHotfix(store, prefix, target)) return unexplained;
+      if (dryRun) return { revision: store.revision, deployment: target.number };
+      if (!isRestored(isOwn ? next : store, target)) return unexplained;
+      if (isOwn) Object.assign(store, next);
+      if ((deploymentsOf(store, prefix)[0]?.number ?? target.number) !== target.number) return unexplained;
+      return { revision: store.revision, deployment: target.number };
+    },
+  });
+}
+
+/** Whether a return to `target` changes the text of a key that differs from the deployment in effect. */
+function losesHotfix(store: ReferenceStore, prefix: string, target: Deployment): boolean {
+  const deployments = deploymentsOf(store, prefix);
+  const inEffect = numbered({ deployments }).find(({ number }) => number === deployments[0]?.number);
+  if (inEffect === undefined) return false;
+  const [now, deployed, wanted] = [store, inEffect, target].map(({ revision }) => textsAt(store, prefix, revision));
+  return documentKeys.some((key) => now?.[key] !== deployed?.[key] && now?.[key] !== wanted?.[key]);
+}
+
+export function listCall(draw: Draws, prefix = draw.of(prefixes)): Call {
+  const { times } = draw.session.cluster.ledger.of(draw.session.space);
+  return callOf(draw, "deployments", {
+    input: { prefix },
+    send: async (client, limits) => (await client.deployments(prefix, limits)).filter((one) => one.prefix === prefix),
+    needs: rootOnly,
+    expect(store) {
+      const deployments = deploymentsOf(store, prefix);
+      return numbered({ deployments }).map(({ number, revision, author, message }) => ({
+        ...{ number, revision, author: author || null, message: message || undefined },
+        status: number === deployments[0]?.number ? "current" : oneOf("rolled_back", "superseded"),
+        timeMs: (timeMs: number | null) => !times.isChecked || (timeMs && timeMs / 1000) === times.secondOf(revision),
+      }));
+    },
+  });
+}
+
+/** The calls of the native protocols, by name. */
+export const configurationCalls = {
+  apply: (draw) => applyCall(draw),
+  rollback(draw) {
+    const prefix = draw.of(prefixes);
+    const numbers = deploymentsOf(draw.store, prefix).map(({ number }) => number);
+    return rollbackCall(draw, prefix, draw.chance(0.5) ? undefined : draw.of([...numbers, ...numbers, 1]), {
+      dryRun: draw.chance(0.1),
+      failOnHotfix: draw.chance(0.3),
+    });
+  },
+  list: (draw) => listCall(draw),
+  "HTTP list"(draw) {
+    const query = { prefix: outerPrefix, consistency: draw.consistency() };
+    return {
+      ...plainRoute(draw, "GET /v1/deployments", { query }),
+      needs: rootOnly,
+      isStale: query.consistency === "stale",
+      expect(store) {
+        const all = prefixes.flatMap((prefix) => deploymentsOf(store, prefix).map((one) => ({ ...one, prefix })));
+        const listed = (isWanted: boolean, name: string): readonly object[] =>
+          all
+            .filter(({ isRollback }) => isRollback === isWanted)
+            .sort((a, b) => b.revision - a.revision)
+            .map(({ prefix, number, revision, author, message }) => ({
+              prefix,
+              [name]: number,
+              revision,
+              author: author || null,
+              message,
+            }));
+        return { deployments: listed(false, "number"), rollbacks: listed(true, "restores") };
+      },
+    };
+  },
+  types(draw) {
+    const prefix = draw.of(prefixes);
+    const query = { prefix, revision: draw.chance(0.5) ? drawRevision(draw) : undefined, consistency: "linearizable" };
+    return {
+      ...plainRoute(draw, "GET /v1/types", { query }),
+      needs: rootOnly,
+      expect(store) {
+        const all = Array.from(store.typesAt(spanOfPrefix(prefix), query.revision), ([key, { type }]) => ({
+          key,
+          type,
+        }));
+        const isPage = ({ types = [], more = false }): boolean =>
+          matches(more ? all.slice(0, types.length) : all, types);
+        return failureAt(store, prefix, query.revision) ?? isPage;
+      },
+    };
+  },
+  put(draw) {
+    const key = draw.of(documentKeys);
+    const { text, stored } = drawText(draw);
+    const expect = (store: ReferenceStore): object => {
+      if (!fits(store.typesAt(spanOfPrefix(key)).get(key)?.type, text)) return { error: "INVALID_REQUEST" };
+      return { revision: store.execute({ kind: "put", key, ...stored, ifRevision: null, ...noLease }).revision };
+    };
+    const checks = { needs: rootOnly, expect };
+    if (draw.chance(0.4))
+      return { ...routeCall(draw, "PUT /v1/kv/{key}", { name: key, body: keyBytes(text) }), ...checks };
+    const isTxn = draw.chance(0.3);
+    return callOf(draw, "put by hand", {
+      input: { key, text, isTxn },
+      takesId: true,
+      send: (client, limits) =>
+        isTxn ? client.txn({ then: [{ put: key, value: text }] }, limits) : client.put(key, text, limits),
+      ...checks,
+    });
+  },
+  delete(draw) {
+    const key = draw.of(documentKeys);
+    const prefix = draw.chance(0.15) ? draw.of(prefixes) : null;
+    const command =
+      prefix === null
+        ? ({ kind: "delete", key, ifRevision: null } as const)
+        : ({ kind: "deleteRange", ...spanOfPrefix(prefix) } as const);
+    return callOf(draw, "delete by hand", {
+      input: command,
+      send: (client, limits) => (prefix === null ? client.delete(key, limits) : client.deleteRange({ prefix }, limits)),
+      needs: rootOnly,
+      expect: (store) => ({ revision: store.execute(command).revision }),
+    });
+  },
+  "typed read"(draw) {
+    const prefix = draw.of(prefixes);
+    const revision = draw.chance(0.7) ? drawRevision(draw) : undefined;
+    return callOf(draw, "typed read", {
+      input: { prefix, revision },
+      send: (client, limits) =>
+        client
+          .prefix(prefix)
+          .object(documentSchema)
+          .get({ ...limits, revision }),
+      needs: rootOnly,
+      // A current revision can be compacted between two pages.
+      tolerates: revision === undefined ? ["COMPACTED"] : [],
+      expect: (store) => failureAt(store, prefix, revision) ?? canonical(documentAt(store, prefix, revision)),
+    });
+  },
+} as const satisfies Record<string, CallDraw>;
+
+/** The etcd API refuses no value, and reads no revision below the compacted one. */
+export const etcdConfigurationCalls = {
+  put(draw) {
+    const key = draw.of(documentKeys);
+    const { text, stored } = drawText(draw);
+    return {
+      ...etcdCall(draw, "KV/Put", { key: keyBytes(key), value: keyBytes(text) }),
+      needs: rootOnly,
+      expect: (store) => ({
+        header: { revision: store.execute({ kind: "put", key, ...stored, ifRevision: null, ...noLease }).revision },
+      }),
+    };
+  },
+  delete: (draw) => plainEtcdCalls.delete(draw, draw.of(documentKeys)),
+  range(draw) {
+    const span = spanOfPrefix(draw.of(prefixes));
+    const revision = drawRevision(draw);
+    return {
+      ...etcdCall(draw, "KV/Range", { ...etcdRangeOf(span), revision }),
+      needs: rootOnly,
+      expect: (store) =>
+        unreadable(store, revision) === null ? { count: store.find(span, revision).length } : etcdFailure("compacted"),
+    };
+  },
+} as const satisfies Record<string, CallDraw>;
+
+/** A past revision, usually at or next to a deployment. */
+export function drawRevision(draw: Draws): number {
+  const kept = overlapping(draw.store.pasts, spanOfPrefix("cfg/")).flatMap(({ deployments }) => deployments);
+  const revision =
+    kept.length > 0 && draw.chance(0.8) ? draw.of(kept).revision + draw.of([-2, -1, 0, 0, 1]) : draw.revision();
+  return Math.max(1, Math.min(revision, draw.store.revision));
+}
+
+export function failureAt(store: ReferenceStore, prefix: string, revision: number | undefined): object | null {
+  const failure = unreadable(store, revision, spanOfPrefix(prefix));
+  return failure && { error: failure.error };
+}
+
+/** The message identifies the revision of a call. */
+function newMessage(draw: Draws): string {
+  return `change ${draw.mix.count++}`;
+}
+
+/** Whether `next` is one revision with this message, which changes only keys of the prefix that have no lease. */
+function isRevisionOf(
+  store: ReferenceStore,
+  next: ReferenceStore,
+  { prefix, message }: { readonly prefix: string; readonly message: string },
+): boolean {
+  const changes = next.changesAfter(store.revision);
+  return (
+    changes.length > 0 &&
+    changes.every(
+      ({ key, annotation, previous }) =>
+        annotation?.message === message && isIn(key, spanOfPrefix(prefix)) && (previous?.lease ?? 0) === 0,
+    )
+  );
+}
+
+function deploymentAt(store: ReferenceStore, prefix: string): Deployment | undefined {
+  return deploymentsOf(store, prefix).find(({ revision }) => revision === store.revision);
+}
