@@ -274,6 +274,9 @@ function problemOfTest(from: string, item: Import): string | null {
   if (specifier === "fast-check") return null;
   if (specifier === "zod" && /^test\/(runtime\/)?client\//.test(from)) return null;
   if (specifier === "yaml" && from === "test/long/hosts_test.ts") return null;
+  if (["valibot", "@valibot/to-json-schema", "arktype"].includes(specifier) && from.startsWith("test/client/"))
+    return null;
+  if (["yaml", "smol-toml"].includes(specifier) && from.startsWith("test/cli/")) return null;
   if (specifier === "typescript" && /^test\/(tidy|limits\/|long\/api_changes\.ts)/.test(from)) return null;
   if (specifier === "esbuild" && /^test\/long\/(bundlers|package_contents)\.ts$/.test(from)) return null;
   if (from === "test/tools/bundle.mjs") return null; // it has its own package.json

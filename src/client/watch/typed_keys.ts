@@ -51,7 +51,7 @@ export async function readTypedKeys(store: TypedStore, prefix: Bytes, options: R
     return store.range(selection, { ...limits, revision, limit: pageSize(pageKeysMax) });
   })) {
     revision ??= page.revision;
-    items.push(...page.items);
+    for (const item of page.items) items.push(item);
   }
   assert(revision !== undefined, "a listing has no page");
   const { types } = await readTypes(store, range, { revision }, limits);
