@@ -12,7 +12,7 @@ import type { Operation } from "./operation.ts";
 export type LastWriteOptions = CallOptions & Pick<ReadOptions, "revision">;
 
 /** The keys without a lease that a prefix has at `revision`. */
-export interface StoredKeys {
+interface StoredKeys {
   readonly revision: number;
   readonly keys: readonly { readonly key: Uint8Array; readonly modRevision: number }[];
 }
@@ -30,7 +30,6 @@ const undoneWritesMax = 64;
 export async function withHotfix<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
-  { revision }: Pick<StoredKeys, "revision">,
   options: LastWriteOptions,
 ): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
   const found = await withLastWrite(store, items, options, async (write, key) => {
@@ -39,7 +38,9 @@ export async function withHotfix<Item extends { readonly key: Uint8Array }>(
   const deletes = found.flatMap(({ item, write }) => (write.isDelete ? item : []));
   const prefixes = await deploymentsAround(store, deletes, options);
   const isAccepted = (key: Uint8Array, { modRevision }: LastWrite): boolean =>
-    prefixes.some((one) => covers(one, key) && (numbered(one, numberAt(one, revision))?.revision ?? 0) > modRevision);
+    prefixes.some(
+      (one) => covers(one, key) && (numbered(one, numberAt(one, options.revision))?.revision ?? 0) > modRevision,
+    );
   return found.filter(({ item, write }) => !write.isDelete || !isAccepted(item.key, write));
 }
 

@@ -22,7 +22,7 @@ import {
 } from "../../../src/client/keys/deployments.ts";
 import { readDeployments } from "../../../src/client/keys/types.ts";
 import { commandsIn } from "../../../src/lib/connected_command.ts";
-import { nullIfFailed, ProaError } from "../../../src/lib/errors.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import { compareBytes, prefixEnd, successor } from "../../../src/lib/key_order.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { quoteLine, quoteWord } from "../../../src/lib/shell_quote.ts";
@@ -75,7 +75,6 @@ export async function printRevisions(
   const undoOf = undoCommands(context);
   let count = 0;
   let hasMessages = false;
-  let oldest = Infinity;
   let marks: ReadonlyMap<number, Mark> | undefined;
   for await (const revisions of revisionsOf(request, filters, listing, context)) {
     marks ??= await marksOf(request, context); // after the first page, so no listed deployment is newer
@@ -101,7 +100,6 @@ export async function printRevisions(
       }
     }
     out(texts.join(""));
-    oldest = revisions.at(-1)?.revision ?? oldest;
     hasMessages ||= revisions.some(({ message }) => message !== undefined);
   }
   if (hasMessages && !isGrouped)
@@ -113,9 +111,7 @@ export async function printRevisions(
     out(jsonLine({ revision, compacted_revision: compactedRevision, revisions: collected, ...end }));
   else if (below !== null) output.note(`older changes may follow: continue with --below ${below}`);
   else if (await reachesCompacted(request, compactedRevision, context))
-    output.note(
-      `the ${oldest <= compactedRevision ? "other " : ""}changes up to revision ${compactedRevision} are compacted`,
-    );
+    output.note(`the changes up to revision ${compactedRevision} are compacted`);
   return { count, compactedRevision };
 }
 
@@ -190,9 +186,7 @@ async function* revisionsOf(
     listing.compactedRevision = page.compacted_revision;
     let revisions: Revision[] = [...page.revisions];
     if (open !== null) {
-      // The kept past of a deployed prefix continues below the compacted revision.
-      if (open.revision <= page.compacted_revision && !(await isReadable(range, open.revision, context)))
-        throw compactedError(open.revision);
+      if (open.revision <= page.compacted_revision) throw compactedError(open.revision);
       if (revisions[0]?.revision === open.revision)
         for (const event of revisions.shift()?.events ?? []) open.events.push(event);
       revisions.unshift(open);
@@ -255,12 +249,6 @@ async function changedKeys(prefix: Uint8Array, revision: number, context: Contex
     if (!page.more) return keys;
     cursor = { below: page.below, skip: page.skip };
   }
-}
-
-async function isReadable({ start, end }: KeyRange, revision: number, context: Context): Promise<boolean> {
-  using client = libraryClient(context);
-  const read = client.range({ start, ...(end && { end }) }, { revision: revision - 1, limit: 1, keysOnly: true });
-  return (await read.catch(nullIfFailed)) !== null;
 }
 
 function compactedError(revision: number): ProaError {

@@ -86,8 +86,11 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
     const end = request.until === undefined ? "" : `, for the changes up to ${pointText(span.until, span.until_time)}`;
     output.note(`${request.dryRun ? "would revert" : "reverting"} to ${pointText(span.from, span.from_time)}${end}`);
   }
-  const deployed = request.asDeployment ? { selection, revision: span.from } : undefined;
-  const annotation = { message: request.message, deployed };
+  const annotation = {
+    message: request.message,
+    deployedRevision: request.asDeployment ? span.from : undefined,
+    atomic: isAtomic ? { selection, ...span } : undefined,
+  };
   // A dry run and a revert without changes must fail too.
   const sent = new SentWrites();
   const store = revertStoreOf(client, {}, annotation, sent);

@@ -15,14 +15,11 @@ import type { Plan, PlannedKey } from "./plan.ts";
  */
 export async function hotfixesIn(
   store: OperationRunner,
-  { changes, revision }: Plan,
+  { changes }: Plan,
   options: LastWriteOptions,
 ): Promise<readonly Conflict<Uint8Array>[]> {
   const { retyped = [], other = [] } = Object.groupBy(changes, (one) => (one.retypedFrom ? "retyped" : "other"));
-  const found = [
-    ...(await withHotfix(store, other, { revision }, options)),
-    ...(await withRollback(store, retyped, options)),
-  ];
+  const found = [...(await withHotfix(store, other, options)), ...(await withRollback(store, retyped, options))];
   return found.map(({ item, write }) => conflictOf(item.key, write)).sort((a, b) => compareBytes(a.key, b.key));
 }
 

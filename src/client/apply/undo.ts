@@ -38,7 +38,8 @@ export async function undoRevision(
   const changes = differences(readerOf(client, limits), { prefix }, span, { leases: true });
   const annotation = {
     message: options.message,
-    deployed: options.asDeployment === true ? { selection: { prefix }, revision: span.from } : undefined,
+    deployedRevision: options.asDeployment === true ? span.from : undefined,
+    atomic: options.atomic === false ? undefined : { selection: { prefix }, ...span },
   };
   const sent = new SentWrites();
   const store = revertStoreOf(client, limits, annotation, sent);

@@ -2,7 +2,7 @@
 import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
 import { jsonBytes } from "../../lib/key_text.ts";
 import { timeText } from "../../lib/moment.ts";
-import type { DeploymentsResponse, KeyRange, StoredDeployment } from "../../wire/mod.ts";
+import type { DeploymentOperation, DeploymentsResponse, KeyRange, StoredDeployment } from "../../wire/mod.ts";
 
 /** A prefix with its deployments and rollbacks, newest first. */
 export type DeployedPrefix = DeploymentsResponse["prefixes"][number];
@@ -70,12 +70,12 @@ export function restoredBy(
   prefixes: readonly DeployedPrefix[],
   range: KeyRange,
   { from, until }: { readonly from: number; readonly until: number },
-): { readonly prefix: Uint8Array; readonly number: number } | undefined {
+): DeploymentOperation | null {
   const deployed = prefixes.find(({ prefix }) => compareBytes(prefix, range.start) === 0 && endsAt(prefix, range.end));
   // Such a revert keeps the changes of the newer deployments.
-  if (deployed === undefined || numberAt(deployed, until) !== numberAt(deployed)) return undefined;
+  if (deployed === undefined || numberAt(deployed, until) !== numberAt(deployed)) return null;
   const number = numberAt(deployed, from);
-  return number === null || number === numberAt(deployed) ? undefined : { prefix: deployed.prefix, number };
+  return number === null || number === numberAt(deployed) ? null : { prefix: deployed.prefix, restores: number };
 }
 
 function endsAt(prefix: Uint8Array, end: Uint8Array | null): boolean {

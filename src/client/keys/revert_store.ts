@@ -1,18 +1,20 @@
 /** The reads and writes of a revert through the client library. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { compareBytes, successor } from "../../lib/key_order.ts";
-import { keyText, writeTypeChanges } from "../../wire/mod.ts";
+import { type DeploymentOperation, keyText, writeDeployment, writeTypeChanges } from "../../wire/mod.ts";
 import { type AnnotationOptions, asDeployment } from "../annotations.ts";
 import type { CallOptions, MessageOptions, OperationRunner, SizeOptions } from "../calls.ts";
-import { type StoredKeys, withHotfix } from "../last_write.ts";
+import { withHotfix } from "../last_write.ts";
 import { leaseQueryOperation } from "../leases/operations.ts";
+import { NotAppliedError } from "../outcomes.ts";
 import { SentWrites } from "../sent_writes.ts";
+import { restoredBy } from "./deployments.ts";
 import type { DifferenceReader } from "./differences.ts";
 import type { KeyStore } from "./key_store.ts";
 import type { RevertStore } from "./revert.ts";
-import type { Selection } from "./selection.ts";
+import { rangeOf, type Selection } from "./selection.ts";
 import { type RecordingTxn, type TxnOutcome, withRecords } from "./txn.ts";
-import { readTypes } from "./types.ts";
+import { readDeployments, readTypes } from "./types.ts";
 
 /** The calls of a client that a revert makes. */
 export interface RevertClient extends Pick<KeyStore, "get" | "put" | "scan">, OperationRunner {
@@ -21,8 +23,10 @@ export interface RevertClient extends Pick<KeyStore, "get" | "put" | "scan">, Op
 
 /** What a revert records with its revisions. */
 export interface RevertAnnotation extends MessageOptions {
-  /** Set if the revert is part of a deployment: its keys, and the revision whose state it restores. */
-  readonly deployed?: { readonly selection: Selection; readonly revision: number } | undefined;
+  /** Set if the revert is part of a deployment: the revision whose state it restores. */
+  readonly deployedRevision?: number | undefined;
+  /** Set if the revert takes one revision. It is then recorded as a rollback if it ends the deployment in effect. */
+  readonly atomic?: { readonly selection: Selection; readonly from: number; readonly until: number } | undefined;
 }
 
 const concurrentQueriesMax = 128;
@@ -31,21 +35,23 @@ const concurrentQueriesMax = 128;
 export function revertStoreOf(
   client: RevertClient,
   limits: CallOptions = {},
-  { message, deployed }: RevertAnnotation = {},
+  { message, deployedRevision, atomic }: RevertAnnotation = {},
   sent = new SentWrites(),
 ): RevertStore {
   // A query for none of the lease's keys needs no permission.
   const hasEnded = async (id: number): Promise<boolean> =>
     (await client.run(leaseQueryOperation({ id, start: new Uint8Array(), limit: 0 }), limits)).lease === null;
-  let stored: Promise<StoredKeys | null> | undefined;
   // A restored hotfix must remain a hotfix, or the next apply would take it back unseen.
   const annotationFor = async (keys: readonly Uint8Array[]): Promise<AnnotationOptions> => {
-    if (deployed === undefined) return { message };
-    const earlier = await (stored ??= keysUnlessDeleted(client, deployed, limits));
-    if (earlier === null) return { message, [asDeployment]: false };
+    if (deployedRevision === undefined) return { message };
     const restored = keys.map((key) => ({ key }));
-    const hotfixes = await withHotfix(client, restored, earlier, { ...limits, revision: deployed.revision });
+    const hotfixes = await withHotfix(client, restored, { ...limits, revision: deployedRevision });
     return { message, [asDeployment]: hotfixes.length === 0 };
+  };
+  const rollbackOf = async (): Promise<DeploymentOperation | null> => {
+    if (atomic === undefined) return null;
+    const range = rangeOf(atomic.selection);
+    return restoredBy(await readDeployments(client, range, limits), range, atomic);
   };
   return {
     get: (key) => client.get(key, limits),
@@ -54,11 +60,20 @@ export function revertStoreOf(
       return sent.track(client.put(key, value, { ...options, ...limits, ...annotation }), ({ ok }) => ok);
     },
     async txn({ types, ...steps }, size) {
-      const records = new ByteWriter();
-      if (types.length > 0) writeTypeChanges(records, types);
-      const txn = { ...steps, [withRecords]: records.peek() };
-      const annotation = await annotationFor(txn.then.map((step) => ("put" in step ? step.put : step.delete)));
-      return sent.track(client.txn(txn, { ...size, ...limits, ...annotation }), ({ succeeded }) => succeeded);
+      const annotation = await annotationFor(steps.then.map((step) => ("put" in step ? step.put : step.delete)));
+      const send = (rollback: DeploymentOperation | null): Promise<TxnOutcome> => {
+        const records = new ByteWriter();
+        if (types.length > 0) writeTypeChanges(records, types);
+        if (rollback !== null) writeDeployment(records, rollback);
+        const txn = { ...steps, [withRecords]: records.peek() };
+        return sent.track(client.txn(txn, { ...size, ...limits, ...annotation }), ({ succeeded }) => succeeded);
+      };
+      const rollback = await rollbackOf();
+      return send(rollback).catch((error: unknown) => {
+        // Only a user who may write the whole prefix may record a rollback.
+        if (rollback === null || !(error instanceof NotAppliedError) || error.code !== "FORBIDDEN") throw error;
+        return send(null);
+      });
     },
     async typesOf(keys) {
       const sorted = keys.toSorted((a, b) => compareBytes(a, b));
@@ -85,23 +100,4 @@ export function readerOf(client: RevertClient, limits: CallOptions): DifferenceR
     scan: (selection, read) => client.scan(selection, { ...read, ...limits }),
     run: (operation, options) => client.run(operation, { ...options, ...limits }),
   };
-}
-
-/**
- * The keys at `revision`. Null if a hotfix has deleted one of them since: the mark of a deployment would accept that delete,
- * although no input has omitted the key.
- */
-async function keysUnlessDeleted(
-  client: RevertClient,
-  { selection, revision }: NonNullable<RevertAnnotation["deployed"]>,
-  limits: CallOptions,
-): Promise<StoredKeys | null> {
-  const read = { ...limits, keysOnly: true };
-  const keys: StoredKeys["keys"][number][] = [];
-  for await (const item of client.scan(selection, { ...read, revision })) if (item.lease === 0) keys.push(item);
-  const current = new Set<string>();
-  for await (const { key } of client.scan(selection, read)) current.add(keyText(key));
-  const missing = keys.filter(({ key }) => !current.has(keyText(key)));
-  const stored = { revision, keys };
-  return (await withHotfix(client, missing, stored, limits)).length > 0 ? null : stored;
 }
