@@ -110,6 +110,10 @@ export const txn = z.strictObject({
     .array(z.strictObject(typeRecord))
     .optional()
     .describe("the types to record if the then branch changes a key"),
+  rollback: z
+    .strictObject({ ...bytes("prefix"), restores: z.int().positive() })
+    .optional()
+    .describe("the deployment that is in effect again if the then branch changes a key"),
 });
 
 export const txnResult = z.object({

@@ -7,6 +7,7 @@ import { withSingleNode } from "../cluster/single_node.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { browserIsMissing, expectPresentable, type Page, withPage } from "./browser.ts";
 import { button, openView, requestsDuring } from "./controls.ts";
+import { restoresDeployments } from "./deployment_steps.ts";
 import { holdNextWrite, loseNextResponse, resendNextWrite } from "./lost_responses.ts";
 import { confirm, revertButton } from "./reverts.ts";
 import { textsOf, visit } from "./signed_in.ts";
@@ -40,6 +41,7 @@ pageTest("a revert covers its whole revision, and the list marks hotfixes", [
   ignoresUndoneHotfix,
   marksHotfixes,
 ]);
+pageTest("the changes mark deployments, and restore one", [restoresDeployments]);
 
 const editor = (page: Page): Locator => page.getByRole("textbox", { name: "Value" });
 const row = (page: Page, key: string): Locator => page.locator(`[data-key="${key}"]`);

@@ -7,6 +7,7 @@ import { displayText, displayName } from "./bytes.ts";
 import { RevisionDiffs, SingleDiff } from "./change_diffs.tsx";
 import { type Entry, type KeyChange, keyChangeOf, type Scope } from "./change_feed.ts";
 import { eventsIn } from "./change_reads.ts";
+import type { DeploymentRecord } from "./deployments.ts";
 import { ErrorNotice } from "./form.tsx";
 import { Link } from "./link.tsx";
 import { RevertPanel } from "./revert_panel.tsx";
@@ -16,6 +17,8 @@ import { integer, moment, plural } from "./texts.ts";
 interface EntryProps {
   readonly entry: Entry;
   readonly scope: Scope;
+  /** Set if the revision is a kept deployment or rollback. */
+  readonly record: DeploymentRecord | undefined;
   /** The revert of this revision, if it is open. */
   readonly revert: Revert | null;
   readonly canRevert: boolean;
@@ -24,8 +27,9 @@ interface EntryProps {
 /** How many keys a click adds. */
 const keysStep = 200;
 
-export function ChangeEntry({ entry, scope, revert, canRevert }: EntryProps): JSX.Element {
+export function ChangeEntry({ entry, scope, record, revert, canRevert }: EntryProps): JSX.Element {
   const { revision, time, author, keyCount, continues } = entry;
+  const target = { scope, revision, deployedPrefix: record?.prefix };
   const [areDiffsShown, setDiffsShown] = useState(false);
   return (
     <li class="revision-entry" data-revision={revision}>
@@ -42,7 +46,7 @@ export function ChangeEntry({ entry, scope, revert, canRevert }: EntryProps): JS
               {author === leaseExpiry ? "a lease expired" : <bdi>by {displayName(author)}</bdi>}
             </Link>
           )}{" "}
-          {entry.isDeployment && <DeploymentTag />}
+          {record === undefined ? entry.isDeployment && <DeploymentTag /> : <RecordTag record={record} scope={scope} />}
         </p>
         {(keyCount > 1 || continues) && (
           <p class="small dim">
@@ -69,19 +73,50 @@ export function ChangeEntry({ entry, scope, revert, canRevert }: EntryProps): JS
         <span class="dim small kind">lock traffic</span>
       ) : (
         author !== leaseExpiry && (
-          <button
-            type="button"
-            class="chip"
-            aria-label={`Revert revision ${revision}…`}
-            disabled={!canRevert}
-            onClick={() => void planRevert({ scope, revision })}
-          >
-            Revert…
-          </button>
+          <div class="row">
+            {record !== undefined && record.status !== "rollback" && (
+              <button
+                type="button"
+                class="chip"
+                aria-label={`Restore deployment ${record.number} of ${displayText(record.prefix)}…`}
+                disabled={!canRevert}
+                onClick={() => void planRevert({ ...target, restored: record })}
+              >
+                Restore…
+              </button>
+            )}
+            <button
+              type="button"
+              class="chip"
+              aria-label={`Revert revision ${revision}…`}
+              disabled={!canRevert}
+              onClick={() => void planRevert(target)}
+            >
+              Revert…
+            </button>
+          </div>
         )
       )}
       {revert !== null && <RevertPanel revert={revert} />}
     </li>
+  );
+}
+
+const statusTexts = { current: ", in effect", rolled_back: ", rolled back", superseded: "", rollback: "" } as const;
+
+function RecordTag({ record, scope }: { readonly record: DeploymentRecord; readonly scope: Scope }): JSX.Element {
+  const { prefix, number, status } = record;
+  return (
+    <span class="deployment" data-status={status}>
+      {status === "rollback" && "rollback to "}deployment {number}
+      {prefix !== scope.prefix && (
+        <>
+          {" "}
+          of <bdi class="mono literal">{displayText(prefix)}</bdi>
+        </>
+      )}
+      {statusTexts[status]}
+    </span>
   );
 }
 

@@ -4,6 +4,7 @@ import { useEffect } from "preact/hooks";
 import * as api from "./api.ts";
 import { type Cursor, type Filter, type Gap, type Item, type Scope, withNewer } from "./change_feed.ts";
 import { readStretch, type Stretch } from "./change_reads.ts";
+import { type DeploymentRecord, recordsAround } from "./deployments.ts";
 import { isBusy, isHidden, latest } from "./state.ts";
 
 /** The list of one scope and one filter. */
@@ -11,6 +12,8 @@ export class ChangeList {
   /** Null until the first response. */
   readonly items = signal<readonly Item[] | null>(null);
   readonly compactedRevision = signal(0);
+  /** The deployments and rollbacks of the prefixes in and around the scope, newest first. */
+  readonly records = signal<readonly DeploymentRecord[]>([]);
   readonly failure = signal<api.RequestError | null>(null);
   /** Whether the list is held, and lacks revisions because of that. */
   readonly hasNewer = signal(false);
@@ -63,6 +66,11 @@ export class ChangeList {
       if (stretch.code === "COMPACTED" && !isFirst) return this.readNewer();
       this.failure.value = stretch;
       return;
+    }
+    // A deployment of an enclosing prefix may have changed no key of the scope. After a failure, the marks stay as they are.
+    if (stretch.revision !== this.revision) {
+      const { space, key, prefix } = this.scope;
+      this.records.value = await recordsAround(space, key ?? prefix, "stale").catch(() => this.records.peek());
     }
     this.failure.value = null;
     this.compactedRevision.value = stretch.compactedRevision;

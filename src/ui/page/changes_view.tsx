@@ -20,7 +20,7 @@ import { currentRevert } from "./revert_state.ts";
 import { staleness } from "./state.ts";
 import { integer } from "./texts.ts";
 import { optionWords } from "../../lib/shell_quote.ts";
-import { displayName, systemPrefix } from "./bytes.ts";
+import { type Bytes, displayName, systemPrefix } from "./bytes.ts";
 
 export function ChangesView(): JSX.Element {
   const author = selectedAuthor.value;
@@ -127,6 +127,10 @@ function Revisions({ list, items }: { readonly list: ChangeList; readonly items:
   const { author, showsLocks: hasLocks } = list.filter;
   const revert = currentRevert.value;
   const compacted = list.compactedRevision.value;
+  const records = list.records.value;
+  const inner = [...new Set(records.map(({ prefix }) => prefix))].filter(
+    ({ length }) => scope.key === null && length > scope.prefix.length,
+  );
   const mayRevert = staleness.value === null && revert?.step !== "running";
   return (
     <>
@@ -138,6 +142,7 @@ function Revisions({ list, items }: { readonly list: ChangeList; readonly items:
             <ChangeEntry
               key={idOf(item)}
               entry={item}
+              record={records.find(({ revision }) => revision === item.revision)}
               scope={scope}
               revert={revert?.target.scope === scope && revert.target.revision === item.revision ? revert : null}
               canRevert={mayRevert}
@@ -162,11 +167,30 @@ function Revisions({ list, items }: { readonly list: ChangeList; readonly items:
           ) : (
             items.length > 0 && <p>There are no older changes.</p>
           ))}
+        {compacted > 1 && inner.length > 0 && <KeptPrefixes prefixes={inner} />}
         {items.some((item) => item.kind === "entry" && item.author === null) && (
           <p>No author is recorded while users are disabled.</p>
         )}
       </div>
     </>
+  );
+}
+
+/** Only the list of a deployed prefix continues below the compacted revision. */
+function KeptPrefixes({ prefixes }: { readonly prefixes: readonly Bytes[] }): JSX.Element {
+  const { shown, more } = useExcerpt(prefixes, 12, "prefixes");
+  return (
+    <p>
+      These prefixes keep their older deployments:{" "}
+      {shown.map((prefix) => (
+        <span key={prefix}>
+          <Link to={{ key: null, prefix }}>
+            <KeyText bytes={prefix} />
+          </Link>{" "}
+        </span>
+      ))}
+      {more}
+    </p>
   );
 }
 

@@ -9,7 +9,7 @@ import type { Bytes } from "./bytes.ts";
 import { useHold } from "./change_state.ts";
 import { CommandLine } from "./command_line.tsx";
 import { submitTo, useFormFocus } from "./form.tsx";
-import { revisionCommand, scopeOfKeys } from "./key_commands.ts";
+import { kvCommand, revisionCommand, scopeOfKeys } from "./key_commands.ts";
 import { defaultSpace } from "./location.ts";
 import { useExcerpt } from "./long_list.tsx";
 import { MessageField } from "./message_field.tsx";
@@ -22,6 +22,7 @@ import {
   type RevertOptions,
   revertSubmission,
   runRevert,
+  titleOf,
 } from "./revert_state.ts";
 import { staleness } from "./state.ts";
 import { SubmissionError } from "./submission.tsx";
@@ -44,7 +45,7 @@ type Tense = "planned" | "done";
 const keysShown = 8;
 
 export function RevertPanel({ revert }: { readonly revert: Revert }): JSX.Element {
-  const { scope, revision } = revert.target;
+  const { scope, revision, restored } = revert.target;
   const form = useFormFocus<HTMLDivElement>();
   const hasEnded = revert.step === "done" || revert.step === "failed";
   const [message, setMessage] = useState<string>();
@@ -65,18 +66,27 @@ export function RevertPanel({ revert }: { readonly revert: Revert }): JSX.Elemen
   ];
   useHold();
   return (
-    <div ref={form} class="revert" role="group" aria-label={`Revert of revision ${revision}`} tabIndex={-1}>
+    <div ref={form} class="revert" role="group" aria-label={titleOf(revert.target)} tabIndex={-1}>
       <h3>
-        Revert of revision {integer(revision)}{" "}
+        {restored === undefined ? (
+          <>Revert of revision {integer(revision)}</>
+        ) : (
+          <>
+            {titleOf(revert.target)} of <KeyText bytes={restored.prefix} />
+          </>
+        )}{" "}
         <span class="dim">
-          {revert.step === "planned" && revert.readable !== null && "for the keys that you may read "}
+          {revert.step === "planned" &&
+            revert.readable !== null &&
+            restored === undefined &&
+            "for the keys that you may read "}
           {scope.space !== defaultSpace && `in space ${scope.space}`}
         </span>
       </h3>
       <Progress revert={revert} isAtomic={isAtomic} />
       <form class="form" onSubmit={submitTo(submit)}>
         {hasWork && <MessageField initial={message} onChange={setMessage} />}
-        {hasWork && preview.outcomes.size > 1 && (
+        {hasWork && preview.outcomes.size > 1 && restored === undefined && (
           <label class="small row">
             <input type="checkbox" checked={isAtomic} onChange={() => setAtomic(!isAtomic)} />
             all or nothing
@@ -96,7 +106,15 @@ export function RevertPanel({ revert }: { readonly revert: Revert }): JSX.Elemen
           )}
           {preview !== null && offer !== null && offer.mode !== "overwrite" && (
             <CommandLine
-              command={revisionCommand("revert", scopeOfKeys(scope, [...preview.outcomes.keys()]), revision, options)}
+              command={
+                restored === undefined
+                  ? revisionCommand("revert", scopeOfKeys(scope, [...preview.outcomes.keys()]), revision, options)
+                  : kvCommand("revert", { ...scope, key: null, prefix: restored.prefix }, [
+                      "--deployment",
+                      String(restored.number),
+                      ...options,
+                    ])
+              }
             />
           )}
         </div>
@@ -117,6 +135,11 @@ function offerOf(
   }
   const staysBlocked = outcomes.entries().some(([key, outcome]) => isObstacle(conflicts.get(key)?.outcome ?? outcome));
   if (isTooLarge || staysBlocked) return null;
+  if (preview.restore !== null)
+    return {
+      mode: "overwrite",
+      label: `Revert, and overwrite ${conflicts.size === 1 ? "the hotfix" : `the ${integer(conflicts.size)} hotfixes`}`,
+    };
   const changed = conflicts.size === 1 ? "the changed key" : `the ${integer(conflicts.size)} changed keys`;
   return { mode: "overwrite", label: `Revert, and restore ${changed} too` };
 }
@@ -133,7 +156,9 @@ function Progress({ revert, isAtomic }: { readonly revert: Revert; readonly isAt
     case "planning":
       return <p class="dim">Checking the keys…{counted(revert.keyCount)}</p>;
     case "planned":
-      return (
+      return revert.restore !== null && revert.outcomes.size === 0 ? (
+        <p role="status">The keys are equal to this deployment.</p>
+      ) : (
         <>
           <OutcomeList
             outcomes={revert.outcomes}
@@ -170,6 +195,12 @@ function Progress({ revert, isAtomic }: { readonly revert: Revert; readonly isAt
 }
 
 function blockageText(preview: Preview): string {
+  if (preview.restore !== null)
+    return preview.isTooLarge
+      ? "The restore is too large for one revision."
+      : offerOf(preview, true) === null
+        ? "The restore is blocked."
+        : `The restore would take back ${plural(preview.conflicts.size, "key")} that no deployment has written.`;
   if (preview.isTooLarge)
     return "The revert is too large for one revision. To revert in parts, clear “all or nothing”.";
   const count = [...preview.outcomes.values()].filter(isObstacle).length;

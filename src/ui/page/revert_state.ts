@@ -1,4 +1,4 @@
-/** The revert of one whole revision: its preview, its run and its result. The decisions are those of `proa kv revert`. */
+/** The revert of one whole revision, or the restore of a deployment: its preview, its run and its result. The decisions are those of `proa kv revert`. */
 import { signal } from "@preact/signals";
 import {
   type Difference,
@@ -16,10 +16,18 @@ import { withTypes } from "../../client/keys/type_differences.ts";
 import { NotAppliedError } from "../../client/outcomes.ts";
 import { compareBytes } from "../../lib/key_order.ts";
 import * as api from "./api.ts";
-import { type Bytes, fromUint8Array } from "./bytes.ts";
+import { type Bytes, fromUint8Array, prefixEnd } from "./bytes.ts";
 import type { Scope } from "./change_feed.ts";
 import { differencesIn, typesIn } from "./change_reads.ts";
 import { releaseHolds } from "./change_state.ts";
+import {
+  type DeploymentRecord,
+  planRestore,
+  recordsAround,
+  type RestorePlan,
+  type Rollback,
+  rollbackOfRevert,
+} from "./deployments.ts";
 import { type KeyRange, partsOf, readableRanges } from "./key_ranges.ts";
 import { rightsOf } from "./permissions.ts";
 import { HttpRevertStore } from "./revert_store.ts";
@@ -34,7 +42,8 @@ export interface Preview {
   /** The keys of the space that the user may read; null for all keys. */
   readonly readable: readonly KeyRange[] | null;
   readonly outcomes: Outcomes;
-  /** The keys that have changed since the revision: the state that the preview has found, and the outcome of its overwrite. */
+  readonly restore: RestorePlan | null;
+  /** The keys that have changed since the revision, or the hotfixes of a restore: the state that the preview has found, and the outcome of its overwrite. */
   readonly conflicts: ReadonlyMap<Bytes, Conflict>;
   /** A key that the revert needs to write, and that the user may not write. */
   readonly forbiddenKey: Bytes | null;
@@ -60,6 +69,14 @@ type Step =
 interface Target {
   readonly scope: Scope;
   readonly revision: number;
+  /** Set if the keys get the state after `revision`, which is this deployment, instead of the state before it. */
+  readonly restored?: DeploymentRecord;
+  /** The prefix, if the revision is a deployment or a rollback. */
+  readonly deployedPrefix: Bytes | undefined;
+}
+
+export function titleOf({ revision, restored }: Target): string {
+  return restored === undefined ? `Revert of revision ${revision}` : `Restore of deployment ${restored.number}`;
 }
 
 export type Revert = Step & { readonly target: Target };
@@ -99,8 +116,10 @@ async function previewOf(target: Target): Promise<Preview | null> {
   const blocked: Difference[] = [];
   let forbiddenKey: Bytes | null = null;
   const size = { keys: 0, bytes: 0 };
-  for await (const changes of changesOf(target, readable)) {
-    for await (const { key, outcome, change } of expectedResults(store, changes)) {
+  const restore = target.restored === undefined ? null : await planRestore(space, target.restored);
+  for await (const changes of restore === null ? changesOf(target, readable) : [restore.changes]) {
+    for await (const { key, change, ...expected } of expectedResults(store, changes)) {
+      const outcome = restore?.hotfixes.has(fromUint8Array(key)) === true ? "conflict" : expected.outcome;
       outcomes.set(fromUint8Array(key), outcome);
       if (outcome === "lock") continue;
       if (outcome === "conflict") blocked.push(change);
@@ -117,16 +136,17 @@ async function previewOf(target: Target): Promise<Preview | null> {
   for await (const { key, outcome } of expectedResults(store, blocked))
     conflicts.set(fromUint8Array(key), { current: found.get(fromUint8Array(key)) ?? { after: null }, outcome });
   const isTooLarge = !fitsOneRevision(size);
-  return { step: "planned", readable, outcomes, conflicts, forbiddenKey, isTooLarge, mayBeApplied: false };
+  return { step: "planned", readable, outcomes, restore, conflicts, forbiddenKey, isTooLarge, mayBeApplied: false };
 }
 
 async function* changesOf(
-  { scope: { space }, revision }: Target,
+  { scope: { space }, revision, deployedPrefix }: Target,
   readable: readonly KeyRange[] | null,
 ): AsyncGenerator<readonly Difference[], void, void> {
-  const scopes = readable?.map((range) => ({ space, range })) ?? [{ space, key: null, prefix: "" }];
-  for (const scope of scopes) {
-    const range = "range" in scope ? scope.range : { start: "", end: null };
+  // A deployment has no keys outside its prefix, and only that prefix can be read below the compacted revision.
+  const whole = { start: deployedPrefix ?? "", end: prefixEnd(deployedPrefix ?? "") };
+  for (const range of readable === null ? [whole] : partsOf(whole, readable)) {
+    const scope = { space, range };
     const [before, after] = await Promise.all([typesIn(space, range, revision - 1), typesIn(space, range, revision)]);
     const recorded = new Set([...before, ...after].map(({ key }) => fromUint8Array(key)));
     // The types need the changes in key order. The deletes of other keys, which may be many, do not wait for that.
@@ -156,9 +176,10 @@ async function isDeployedAfter(space: string, key: Uint8Array, revision: number)
 /** Overwrites no write that the preview has not shown. An atomic revert that such a write blocks returns to a new preview. */
 export function runRevert(preview: Preview & { readonly target: Target }, options: RevertOptions): Promise<void> {
   const { target } = preview;
-  return revertSubmission.run(`Revert of revision ${target.revision}`, async () => {
-    const store = new HttpRevertStore(target.scope.space, options.message);
+  return revertSubmission.run(titleOf(target), async () => {
     advance(target, { step: "running", keyCount: 0 });
+    const rollback = options.mode === "partial" ? null : await rollbackOf(target);
+    const store = new HttpRevertStore(target.scope.space, options.message, rollback);
     try {
       return await write(preview, options, store);
     } catch (error) {
@@ -170,6 +191,13 @@ export function runRevert(preview: Preview & { readonly target: Target }, option
   });
 }
 
+/** If the records cannot be read, a revert is recorded as any other write. */
+async function rollbackOf({ scope, revision, restored, deployedPrefix }: Target): Promise<Rollback | null> {
+  if (restored !== undefined) return { prefix: restored.prefix, restores: restored.number };
+  if (deployedPrefix === undefined) return null;
+  return rollbackOfRevert(await recordsAround(scope.space, deployedPrefix, "linearizable").catch(() => []), revision);
+}
+
 /** Resolves to the reason why nothing was written, or to null. */
 async function write(
   preview: Preview & { readonly target: Target },
@@ -177,6 +205,17 @@ async function write(
   store: HttpRevertStore,
 ): Promise<string | null> {
   const { target } = preview;
+  // A write to any other key of the prefix would leave a mix of two configurations.
+  if (preview.restore !== null) {
+    const next = await previewOf(target);
+    if (next === null) return null;
+    if (versionsOf(next) !== versionsOf(preview)) {
+      advance(target, next);
+      return preview.mayBeApplied
+        ? "The keys have changed since the preview."
+        : "Nothing was changed: a key has changed since the preview.";
+    }
+  }
   const conflicts = mode === "overwrite" ? preview.conflicts : null;
   const plannedOutcome = (key: Bytes): RevertOutcome | undefined =>
     conflicts?.get(key)?.outcome ?? preview.outcomes.get(key);
@@ -184,7 +223,9 @@ async function write(
   const revisions = new Set<number>();
   let keyCount = 0;
   async function* changes(): AsyncGenerator<Difference, void, void> {
-    for await (const page of changesOf(target, preview.readable)) {
+    for await (const page of preview.restore === null
+      ? changesOf(target, preview.readable)
+      : [preview.restore.changes]) {
       advance(target, { step: "running", keyCount });
       for (const change of page) {
         const key = fromUint8Array(change.key);
@@ -216,6 +257,10 @@ async function write(
   }
   advance(target, { step: "done", outcomes, revisionCount: revisions.size });
   return null;
+}
+
+function versionsOf({ restore }: Preview): string {
+  return JSON.stringify(restore?.changes.map(({ key, after }) => [fromUint8Array(key), after?.modRevision]));
 }
 
 /** Returns to the preview if a repetition can succeed. It compares values, so it writes no key twice. */

@@ -6,6 +6,7 @@ import type { KeyType } from "../../lib/value_types.ts";
 import * as api from "./api.ts";
 import { type Bytes, fromUint8Array } from "./bytes.ts";
 import { stateOf, typesIn } from "./change_reads.ts";
+import type { Rollback } from "./deployments.ts";
 import { RequestIds } from "./request_ids.ts";
 
 const batchKeysMax = 1000;
@@ -25,10 +26,11 @@ export class HttpRevertStore implements RevertStore {
   private readonly checkedLeases = new Map<number, boolean>();
   private allLeases: ReadonlySet<number> | null = null;
 
-  /** Every write carries `message`. */
+  /** Every write carries `message`. `rollback` is for a revert that takes one revision. */
   constructor(
     space: string,
     private readonly message?: string,
+    private readonly rollback: Rollback | null = null,
   ) {
     this.options = { space, timeoutMs: api.largeTimeoutMs };
     this.ids = new RequestIds(space);
@@ -144,8 +146,16 @@ export class HttpRevertStore implements RevertStore {
         ...(type ?? { type: "text" as const }),
       }));
       const body = { compare, then, else: reads, ...(types.length > 0 && { types }) };
-      const input = { query: { large: large || undefined, message: this.message }, body, headers: this.idHeader() };
-      const result = this.writeResultOf(await api.call("POST /v1/txn", input, this.options), large);
+      const query = { large: large || undefined, message: this.message };
+      const send = (record: object) =>
+        api.call("POST /v1/txn", { query, body: { ...body, ...record }, headers: this.idHeader() }, this.options);
+      const { rollback } = this;
+      let response = await send(
+        rollback === null ? {} : { rollback: { prefix_b64: btoa(rollback.prefix), restores: rollback.restores } },
+      );
+      // Only a user who may write the whole prefix may record a rollback.
+      if (rollback !== null && !response.ok && response.code === "FORBIDDEN") response = await send({});
+      const result = this.writeResultOf(response, large);
       this.mayHaveWritten ||= result.succeeded;
       return result;
     });

@@ -3,12 +3,13 @@ import { assert } from "../../../lib/assert.ts";
 import { ByteReader } from "../../../lib/byte_reader.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { isRecord } from "../../../lib/json.ts";
-import { jsonBytes } from "../../../lib/key_text.ts";
+import { bytesOfJson, jsonBytes } from "../../../lib/key_text.ts";
 import { valueTypes } from "../../../lib/value_types.ts";
 import {
   CommandCursor,
   type Comparison,
   decodeQuery,
+  type DeploymentOperation,
   keyBytesMax,
   type KeyRange,
   readGetResponse,
@@ -22,6 +23,7 @@ import {
   validateKeyLength,
   writeDelete,
   writeDeleteRange,
+  writeDeployment,
   writeGet,
   writePut,
   writeRange,
@@ -50,7 +52,7 @@ const comparisonNames = namesOf(comparisonFields);
 /** The transaction that the body of a request describes. Throws INVALID_REQUEST. */
 export function txnOfJson(body: unknown): Txn {
   if (!isRecord(body)) throw invalid("the body is not a JSON object");
-  const unknown = Object.keys(body).find((name) => !["compare", "then", "else", "types"].includes(name));
+  const unknown = Object.keys(body).find((name) => !["compare", "then", "else", "types", "rollback"].includes(name));
   if (unknown !== undefined) throw invalid(`there is no field ${JSON.stringify(unknown)}`);
   const compare = listOf(body, "compare");
   const then = listOf(body, "then");
@@ -58,8 +60,26 @@ export function txnOfJson(body: unknown): Txn {
   if (then.length + otherwise.length === 0) throw invalid("it holds no operation");
   const types = listOf(body, "types");
   if (types.length > typeChangesMax) throw invalid(`it has more than ${typeChangesMax} types`);
-  const branches = { then: branchOf(then, types.map(typeChangeOf)), else: branchOf(otherwise, []) };
+  const branches = {
+    then: branchOf(then, types.map(typeChangeOf), rollbackOf(body["rollback"])),
+    else: branchOf(otherwise, [], null),
+  };
   return { compare: compare.map(comparisonOf), ...branches };
+}
+
+function rollbackOf(json: unknown): DeploymentOperation | null {
+  if (json === undefined) return null;
+  const fields = isRecord(json) && Object.keys(json).length === 2 ? json : {};
+  const [prefix, restores] = [bytesOfJson("prefix", fields), fields["restores"]];
+  if (
+    prefix === null ||
+    prefix.length > keyBytesMax ||
+    typeof restores !== "number" ||
+    !Number.isSafeInteger(restores) ||
+    restores < 1
+  )
+    throw invalid('rollback is not like {"prefix":"app/","restores":2}');
+  return { prefix, restores };
 }
 
 /** The inverse of {@link typeRecordJson}. */
@@ -135,10 +155,15 @@ function comparedOf(key: Uint8Array | null, range: KeyRange | null): Pick<Compar
   throw invalid("a comparison needs a key, or a prefix, or a start");
 }
 
-function branchOf(operations: readonly JsonObject[], types: readonly TypeChange[]): Uint8Array {
+function branchOf(
+  operations: readonly JsonObject[],
+  types: readonly TypeChange[],
+  rollback: DeploymentOperation | null,
+): Uint8Array {
   const writer = new ByteWriter();
   for (const json of operations) encoders[readOp(json)](writer, json);
   if (types.length > 0) writeTypeChanges(writer, types);
+  if (rollback !== null) writeDeployment(writer, rollback);
   return writer.take();
 }
 
@@ -186,7 +211,7 @@ export function txnResultJson(
   const results: OperationJson[] = [];
   for (const result of operations) {
     assert(cursor.next(), "results and operations differ in number");
-    if (cursor.kind === "types") break;
+    if (cursor.kind === "types" || cursor.kind === "deployment") break;
     results.push(operationJson(cursor, result));
   }
   return { succeeded, revision, results };
