@@ -25,7 +25,7 @@ test("the guide shows the files of the example", () => {
 
 hostsTest(
   "configuration goes from a pull request to production and back, and a program reads it",
-  ["script", "jq", "git", "age"],
+  ["script", "git", "age"],
   ["host-a"],
   (hostOf) =>
     withReader(
@@ -36,7 +36,7 @@ hostsTest(
         const steps = stepsOf(consoleBlocks(guide));
         expect(steps.length).toBeGreaterThan(15);
         for (const step of steps) {
-          const shown = await withCurrentCommit(reader, step.shown);
+          const shown = await withCurrentCommits(reader, step.shown);
           expect(await reader.follow({ ...step, shown })).not.toMatch(/(first|second)-secret/);
         }
         expect(await reader.type("git status --short")).toEqual({ status: 0, output: "" });
@@ -45,12 +45,12 @@ hostsTest(
     ),
 );
 
-/** The hash of a commit differs in each run, because the encrypted file does. */
-async function withCurrentCommit(reader: Reader, shown: string): Promise<string> {
-  const hash = /\b[\da-f]{12}\b/;
-  if (!hash.test(shown)) return shown;
-  const { output } = await reader.type("git rev-parse --short=12 HEAD");
-  return shown.replace(hash, output.trim());
+/** The hash of a commit differs in each run, because the encrypted file does. The guide shows the subject after it. */
+async function withCurrentCommits(reader: Reader, shown: string): Promise<string> {
+  const commit = /\b[\da-f]{12} ([^"]+)/g;
+  if (shown.match(commit) === null) return shown;
+  const { output } = await reader.type("git --no-pager log --abbrev=12 --format='%h %s'");
+  return shown.replaceAll(commit, (text, subject) => output.split("\n").find((line) => line.endsWith(subject)) ?? text);
 }
 
 /** Runs the guide's program until its first line, which the comment in the program predicts. */

@@ -11,7 +11,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { kvCommand, meantPrefix } from "./hints.ts";
 import { printDeployments } from "./history_deployments.ts";
-import { type HistoryFilters, type HistoryRequest, printRevisions } from "./history_revisions.ts";
+import { type HistoryFilters, type HistoryRequest, printRevisions, rangeOf } from "./history_revisions.ts";
 import { chosenRevision } from "./revision_at.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
@@ -45,7 +45,7 @@ async function filtersOf(request: HistoryRequest, context: Context): Promise<His
   const readAt = ([, value = ""]: readonly (string | number)[]) => kvCommand("history", request, ["--until", value]);
   const { revision: newest } = await chosenRevision(
     { ...end, consistency },
-    { subcommand: "history", readAt },
+    { subcommand: "history", readAt, range: rangeOf(request) },
     context,
   ).catch((error: unknown) => {
     if (error instanceof ProaError && error.reason === "future_time") return { revision: undefined };

@@ -205,7 +205,7 @@ async function* revisionsOf(
   }
 }
 
-function rangeOf(request: HistoryRequest): KeyRange {
+export function rangeOf(request: HistoryRequest): KeyRange {
   const selected = keyOrRange({ ...request, start: undefined, end: undefined }, "history");
   assert(selected !== null, "a history was listed without a key or a prefix");
   return "key" in selected ? { start: selected.key, end: successor(selected.key) } : selected;
@@ -264,7 +264,7 @@ async function reachesCompacted(
   const { since = 1, consistency } = request;
   if (compactedRevision === 1 || context.output.mode !== "table") return false;
   if (typeof since === "number") return since <= compactedRevision;
-  return revisionAt(clientOf(context), { moment: since, consistency }).then(
+  return revisionAt(clientOf(context), { moment: since, consistency, range: rangeOf(request) }).then(
     () => false,
     (error: unknown) => {
       if (error instanceof ProaError) return error.code === "TIME_UNKNOWN";
