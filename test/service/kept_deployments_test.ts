@@ -1,5 +1,6 @@
 /** Kept deployments in whole nodes: quotas, reads by time, repairs, and etcd's API. */
 import { expect, test } from "bun:test";
+import { readQueue } from "../../src/client/leases/queue_head.ts";
 import { connect } from "../../src/connect.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -66,4 +67,14 @@ test("etcd's API fails below the compacted revision, and its defragmentation era
     await etcd.invoke("Maintenance/Defragment", {});
     await until(() => cluster.nodes.every(({ node }) => node.view(0).keptBytes === 0));
     expect(await client.deployments("")).toEqual([]);
+  }));
+
+test("the queue of a lock is not read from a kept revision, which may lack its holder", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.apply("app/", { host: "db1" });
+    for (const name of ["first", "second", "third"]) await client.put(`app/queue/${name}`, "", { ttlMs: 60_000 });
+    const revision = await client.revision();
+    await client.put("app/queue/first", "changed", { ttlMs: 60_000 });
+    await client.admin.compact();
+    expect((await rejection(readQueue(client, "app/queue/", { revision }))).code).toBe("COMPACTED");
   }));

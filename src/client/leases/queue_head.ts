@@ -28,6 +28,7 @@ type HeadOptions = Pick<ReadOptions, "timeoutMs" | "signal" | "consistency" | "r
 
 /** The usual size of an entry in a response. */
 const entryBytes = 256;
+const anyKey = Uint8Array.of(0);
 
 export async function readQueueHead(
   client: QueueClient,
@@ -48,6 +49,7 @@ async function sortHere(client: QueueClient, request: Required<HeadRequest>, opt
   const read = { consistency: options.consistency ?? "linearizable", revision: options.revision ?? revision };
   try {
     const items = await Promise.all(oldest.map(({ key }) => client.run(getOperation(key, read), options)));
+    await requireUncompacted(client, read.revision, options);
     return { revision, count: queue.length, matches: matches.length, items: items.filter((item) => item !== null) };
   } catch (error) {
     const isCompacted = error instanceof ProaError && error.code === "COMPACTED" && !isOtherHistory(error);
@@ -86,9 +88,16 @@ export async function readQueue(
 ): Promise<{ readonly queue: readonly KeyValue[]; readonly revision: number }> {
   const limit = pageLimit(countMax ?? null);
   const { items, next, revision } = await client.range({ prefix }, { ...options, limit });
+  if (options.revision !== undefined) await requireUncompacted(client, options.revision, options);
   if (next === null || items.length === countMax) return { queue: items, revision };
   const queue: KeyValue[] = [];
   for await (const item of client.scan({ prefix }, { ...options, revision: options.revision ?? revision }))
     queue.push(item);
+  await requireUncompacted(client, options.revision ?? revision, options);
   return { queue, revision };
+}
+
+/** A deployed prefix serves a compacted revision without its leased keys, which may be holders. No prefix keeps an empty range. */
+async function requireUncompacted(client: QueueClient, revision: number, options: HeadOptions): Promise<void> {
+  await client.range({ start: anyKey, end: anyKey }, { ...options, revision, limit: 1 });
 }
