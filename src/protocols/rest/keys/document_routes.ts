@@ -1,6 +1,7 @@
 /** `GET /v1/document`: the keys of a prefix as one typed JSON document, and a long poll for the next one. */
 import { durationMs } from "../../../lib/duration.ts";
 import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
+import { prefixEnd } from "../../../lib/key_order.ts";
 import { lacksSeparator, utf8Text } from "../../../lib/key_text.ts";
 import { costOf, openCostOf } from "../../../lib/memory/mod.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
@@ -35,7 +36,9 @@ async function getDocument(exchange: Exchange, query: Query<"GET /v1/document">)
   if (prefixText === null) throw invalid("the prefix is not UTF-8");
   if (lacksSeparator(prefixText)) throw invalid("the prefix does not end with a separator, such as a slash");
   const wanted =
-    query.at === undefined ? (query.revision ?? null) : (await resolveAt(exchange, query, "revision")).revision;
+    query.at === undefined
+      ? (query.revision ?? null)
+      : (await resolveAt(exchange, query, "revision", { start: prefix, end: prefixEnd(prefix) })).revision;
   const { holdings } = context.memory;
   using holding = waitMs === 0 ? undefined : holdings.tryHold("watches", memory.work, openCostOf("eventStream"));
   if (holding === null) throw holdings.refuse("wait for the document");
