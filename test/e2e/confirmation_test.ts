@@ -73,7 +73,7 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
     await rejects("role rm ghost", "Cannot delete the role ghost");
     await rejects("role rm root", "Cannot delete the role root");
     await rejects("lease revoke 6", "Cannot revoke lease 6");
-    expect((await converse("cluster set")).output).toMatch(/history_age=none\s+backup_to=none/);
+    expect((await converse("cluster set")).output).toMatch(/history_deployments=10\s+backup_to=none/);
     expect(await state()).toEqual(before);
     await admin.createSpace({ name: "team" });
     expect((await converse("space rm team", ["Remove the space team", "n"])).output).toContain("Cancelled: nothing");

@@ -63,6 +63,17 @@ test("V7 nodes with different corrupt values serve all of them, and fetch only t
     expect([nodes.some(hasInstalled), scene.leader.node.view(0).term]).toEqual([false, term]);
   }));
 
+test("V7 a scrub repairs a value that only a deployed prefix keeps", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { client, follower } = scene;
+    for (const value of [valueOf("kept"), "new"]) await client.apply("app/", { value });
+    await client.admin.compact();
+    await store(scene);
+    corrupt(follower, "kept");
+    await client.admin.scrub();
+    expect([isIntact(follower, "kept"), hasInstalled(follower)]).toEqual([true, false]);
+  }));
+
 test("V7 one intact copy repairs the other two", () =>
   inVirtualTime({ values }, async (scene) => {
     const { leader, follower, other } = scene;

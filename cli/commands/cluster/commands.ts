@@ -171,11 +171,11 @@ const compact = command({
   summary: "Discard the history before a revision",
   description:
     "Frees the space of old versions ahead of automatic compaction. Current values are not affected. Earlier " +
-    "revisions can no longer be read, watched or reverted to. Their bytes stay in the files of the nodes for some " +
-    "time, unless you pass --erase.",
+    "revisions can no longer be read, watched or reverted to, except for the kept deployments. Their bytes stay in " +
+    "the files of the nodes for some time, unless you pass --erase.",
   args: { revision: optional(integer(1), "the oldest revision to keep; default: the current revision") },
   options: {
-    erase: flag("also rewrite the files of every member, so that none contains a discarded version"),
+    erase: flag("also discard the kept deployments, and rewrite the files of every member without the old versions"),
     yes: yesFlag,
   },
   examples: [
