@@ -87,8 +87,10 @@ class KeysReader {
     });
     for await (const page of keyPages) {
       if (!(await this.admit(page.items))) return null;
-      for (const { key } of page.items) listed.add(keyText(key));
-      items.push(...page.items.filter(isInDocument));
+      for (const item of page.items) {
+        listed.add(keyText(item.key));
+        if (isInDocument(item)) items.push(item);
+      }
     }
     const types = new Map<string, KeyType>();
     for (let start: Uint8Array | null = prefix; start !== null;) {

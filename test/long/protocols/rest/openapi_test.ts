@@ -67,7 +67,9 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   const renewals = /\.(?:contested|missed_by|machines)$|POST \/v1\/certificates\/issued never answered (?:404|409)/;
   // No CA ends here, and no removal takes a permission or a certificate. The tests of rotations and removals cover that.
   const ends = /\$\.(?:ended\.\w+|revoked_own_certificate)$|DELETE \/v1\/spaces\/\{space\} 200: \$\.roles/;
-  const exempt = [renewals, ends, removal, elsewhere, errorFacts, erasure, level, incidents, exchanges];
+  // No document here is too large. test/protocols/rest/document_test.ts covers that.
+  const document = /GET \/v1\/document never answered 413/;
+  const exempt = [document, renewals, ends, removal, elsewhere, errorFacts, erasure, level, incidents, exchanges];
   expect(api.unseen().filter((missing) => !exempt.some((each) => each.test(missing)))).toEqual([]);
 });
 
@@ -319,6 +321,7 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
   ] as const)
     expect((await ask("POST /v1/compact", json({ revision }))).status).toBe(status);
   expect((await ask("GET /v1/history?key=a&at=1h")).status).toBe(410);
+  expect((await ask("GET /v1/document?prefix=doc/&revision=2")).status).toBe(410);
   for (const [query, status] of [
     ["start=a&limit=1&revision=3", 200],
     ["start=%FF", 200],
