@@ -26,6 +26,8 @@ export interface ExportItem {
   readonly value: Uint8Array;
   /** Whether the key has a lease, so that an import must skip it. */
   readonly isMarked?: boolean;
+  /** Whether the key is named by its lease, so that its name differs with each run of its program. */
+  readonly isOptional?: boolean;
 }
 
 /** The exported prefix, and the types of its keys. */
@@ -156,6 +158,7 @@ function envText(items: readonly ExportItem[]): string {
     const given = nameOf(item);
     if (item.value.length === 0 && item.key.at(-1) === 0x2f) continue; // marks a folder
     const name = envName.test(given) ? given : variableNameOf(given);
+    if (name !== given && item.isOptional === true) throw cannotExport(item, "its lease cannot name a variable");
     if (name === "") throw cannotExport(item, "no name is left without the prefix");
     if (name !== given && isReservedVariable(name)) throw cannotExport(item, `the variable ${name} is reserved`);
     const other = named.get(name);

@@ -69,13 +69,18 @@ function quoted(text: string): string {
   return JSON.stringify(text).replaceAll(/[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g, escape);
 }
 
-/** Version 1.2 lacks `0b1` and `1_000`, and 1.1 lacks `0o7`. A float of 1.1 needs a point, and a sign in its exponent. */
+/** Version 1.2 lacks `0b1` and `1_000`, and 1.1 lacks `0o7`. Without a tag, 1.1 reads `1e3` and `-.5` as strings. */
 function yamlNumber(spelling: string): string {
-  if (/^(?:0x[\da-fA-F]+|[-+]?(?:0|[1-9]\d*)\.?|\+\d+\.\d+|\.\d+|[-+]?\.(?:inf|Inf|INF)|\.(?:NaN|NAN))$/.test(spelling))
+  if (
+    /^(?:0x[\da-fA-F]+|[-+]?\d+(?:\.\d*(?:[eE][-+]\d+)?)?|\.\d+|[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN))$/.test(
+      spelling,
+    )
+  )
     return spelling;
+  if (/^[-+]?[\d.]+(?:e[-+]?\d+)?$/i.test(spelling)) return `!!float ${spelling}`;
   const json = jsonNumber(spelling);
-  if (json === null) return /nan/i.test(spelling) ? ".nan" : spelling.startsWith("-") ? "-.inf" : ".inf";
-  return json.replace(/^(-?\d+)(?=e)/i, "$1.0").replace(/e(?=\d)/i, "$&+");
+  if (json !== null) return yamlNumber(json);
+  return /nan/i.test(spelling) ? ".nan" : spelling.startsWith("-") ? "-.inf" : ".inf";
 }
 
 /** `json` is valid, so any token that is no string, literal or punctuation is a number. */

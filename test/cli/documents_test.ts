@@ -60,6 +60,7 @@ motd: |
 
   two
 pin: "010"
+rate: !!float 1e3
 routes:
   /api: "no"
   /api/v2: http://b:80/

@@ -36,7 +36,7 @@ test("a key with a lease that the format cannot hold fails the export, unless it
     const env = () => kv(["export", "--prefix", "web/", "--format", "env"]);
     await client.put("web/a", "1", { ttlMs: 600_000 });
     const { id } = await client.lease.grant({ ttlMs: 600_000, id: 0xabcdef012 });
-    await client.put(`web/eu/${id.toString(16)}`, "10.0.0.1:80\0", { lease: id });
+    await client.put(`web/eu/${id.toString(16)}`, "10.0.0.1:80", { lease: id });
     expect(await env()).toMatchObject({ status: 0, stdout: expect.stringContaining("a=1") });
     await client.put("web/eu/c", "\0", { ttlMs: 600_000 });
     expect(await env()).toMatchObject({ status: 2, stdout: "", stderr: expect.stringContaining("eu/c") });

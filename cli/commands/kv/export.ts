@@ -105,7 +105,7 @@ interface Written {
 function formatOfPath(path: string): Format {
   if (path === "-") return "jsonl";
   if (/[/\\]$/.test(path) || statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) return "dir";
-  const form = /\.(json|csv|tsv)$/i.exec(path)?.[1]?.toLowerCase() ?? formatOfFileName(path) ?? "jsonl";
+  const form = formatOfFileName(path) ?? "jsonl";
   if (form === "json" || form === "yaml" || form === "env" || form === "jsonl") return form;
   throw usageError("kv export", `it cannot write ${form}; the formats are jsonl, json, yaml, env and dir`);
 }
@@ -124,7 +124,7 @@ async function writeDocument(
   let count = 0;
   for await (const { key, value, lease } of items) {
     const isOptional = isProtected("import", { key, lease });
-    const item = { key, name: new Uint8Array(key.subarray(prefix.length)), value, isMarked: lease !== 0 };
+    const item = { key, name: new Uint8Array(key.subarray(prefix.length)), value, isMarked: lease !== 0, isOptional };
     count++;
     if ((bytes[isOptional ? "optional" : "required"] += value.length) <= bytesMax) {
       const kept = spool?.keep(item) ?? item;

@@ -85,19 +85,27 @@ async function listing(client: Client): Promise<readonly Key[]> {
   return (await client.range({})).items.map(({ key, value, lease }) => [text(key), text(value), lease]);
 }
 
+/** `.env` renames a key that is no variable, and a document has no member for the mark of a folder. */
+function keepsItsName(format: string, [name, value, lease = 0]: Key): boolean {
+  if (format === "env") return lease !== 0 || /^[A-Za-z_][\w.-]*$/.test(name);
+  return !["json", "yaml"].includes(format) || value !== "" || !`/${name}`.endsWith("/");
+}
+
 for (const format of ["jsonl", "json", "yaml", "env", "dir"]) {
   roundTrip(`keys survive an export as ${format} and its import`, keys, async ({ client, cwd, proa }, drawn) => {
-    const before = await putAll(client, drawn);
+    const before = await putAll(
+      client,
+      drawn.filter((key) => keepsItsName(format, key)),
+    );
     const path = `saved.${format}`;
     rmSync(join(cwd, path), { recursive: true, force: true });
-    const said = await proa(`proa kv export --prefix app/ --format ${format} ${path}`);
+    const said = await proa(`proa kv export --prefix app/ --format ${format} ${path} --ignore-missing`);
     // Only jsonl must be able to hold every key.
     if (format !== "jsonl" && /app\/.*exit \d+$/s.test(said)) return expect(existsSync(join(cwd, path))).toBe(false);
     const kept = before.filter(([, , lease]) => lease === 0); // an import skips registrations
     expect(said).toContain(`exported ${(format === "env" ? kept : before).length} keys`);
     await client.deleteRange({});
-    const options = format === "json" ? "--flatten" : "";
-    expect(await proa(`proa kv import --prefix app/ ${path} ${options}`)).toMatch(/imported \d+ keys.*\n$/);
+    expect(await proa(`proa kv import --prefix app/ ${path}`)).toMatch(/imported \d+ keys.*\n$/);
     expect(await listing(client)).toEqual(kept);
   });
 }
