@@ -48,8 +48,8 @@ interface Misfit {
   readonly type: ValueType;
 }
 
-/** The type that `value` lacks among the types of `key`; null if it has them all. */
-type MisfitFinder = (key: string, put: CommandCursor) => ValueType | null;
+/** A type of its key that the value of `put` lacks; null if there is none. */
+type MisfitFinder = (put: CommandCursor) => ValueType | null;
 
 export class TypeGuard {
   /** Proposed, and not applied on this node yet. */
@@ -87,7 +87,8 @@ export class TypeGuard {
     if (!this.node.hasAppliedEarlierTerms(group)) return findMisfit(body, index, () => "text") !== null;
     if (!index.isEmpty && findMisfit(body, index, appliedFinder(index)) !== null) return true;
     if (inFlight.size === 0) return false;
-    const find: MisfitFinder = (key, put) => {
+    const find: MisfitFinder = (put) => {
+      const key = put.keyText();
       for (const one of inFlight) {
         const type =
           one.group === group ? one.types.get(key)?.find((each) => !fitsType(each, put.valueView())) : undefined;
@@ -154,8 +155,8 @@ const expectations: Partial<Record<ValueType, string>> = {
 };
 
 function appliedFinder(index: TypeIndex): MisfitFinder {
-  return (key, put) => {
-    const type = index.typeOf(key);
+  return (put) => {
+    const type = index.typeOf(put);
     return type === null || fitsType(type, put.valueView()) ? null : type;
   };
 }
@@ -166,7 +167,7 @@ function findMisfit(commands: Uint8Array, index: TypeIndex, find: MisfitFinder):
     if (command.annotation?.isDeployment === true) continue;
     let misfit: Misfit | null = null;
     if (command.kind === "put") {
-      const type = find(command.keyText(), command);
+      const type = find(command);
       if (type !== null) return { key: command.keyView(), type };
     } else if (command.kind === "txn") {
       const txn = decodeTxn(command.body());
@@ -190,7 +191,7 @@ function misfitOfBranch(branch: Uint8Array, index: TypeIndex, find: MisfitFinder
     if (operation.kind === "types")
       for (const { key } of decode(typeChanges, operation.body())) named.add(keyText(key));
   }
-  return findMisfit(branch, index, (key, put) => (named.has(key) ? null : find(key, put)));
+  return findMisfit(branch, index, (put) => (named.has(put.keyText()) ? null : find(put)));
 }
 
 /** Null if the commands change no type. The delete of a range sets none, but it clears types if there are any. */

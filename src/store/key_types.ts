@@ -33,6 +33,8 @@ const BTree = defaultExport(sortedBtree);
 
 /** The cost of changing one record. */
 const changeCost = 4;
+/** The filter takes 32 KiB. With 5,000 records, 2% of the other keys pass it. */
+const filterBits = 18;
 
 export class KeyTypes {
   /** The encoded size of all versions with their keys. */
@@ -45,6 +47,9 @@ export class KeyTypes {
   /** An upper bound on the revisions of all versions. */
   private changedRevision = 0;
 
+  /** A bit for the hash of each key that has had a version since the table was last empty. Local to the node. */
+  private filter: Uint8Array | null = null;
+
   /** The number of keys that have a version. */
   get size(): number {
     return this.newest.size;
@@ -53,6 +58,13 @@ export class KeyTypes {
   /** The record of a key, given as {@link keyText}, at a revision that is not compacted. */
   at(key: string, revision = Infinity): KeyType | null {
     return versionAt(this.newest.get(key) ?? null, revision)?.type ?? null;
+  }
+
+  /** False for most keys without a record. Every put asks, so it creates no string and searches no tree. */
+  mayHave(bytes: Uint8Array, start: number, end: number): boolean {
+    if (this.filter === null) return false;
+    const bit = filterBitOf(bytes, start, end);
+    return ((this.filter[bit >> 3] ?? 0) & (1 << (bit & 7))) !== 0;
   }
 
   /** Applies the operation `types` at `revision`, the newest one. */
@@ -163,7 +175,12 @@ export class KeyTypes {
 
   private store(key: string, newest: TypeVersion | null): void {
     if (newest === null) this.newest.delete(key);
-    else this.newest.set(key, newest);
+    else if (this.newest.set(key, newest)) {
+      const bit = filterBitOf(keyBytes(key), 0, key.length);
+      this.filter ??= new Uint8Array(2 ** filterBits / 8);
+      this.filter[bit >> 3] = (this.filter[bit >> 3] ?? 0) | (1 << (bit & 7));
+    }
+    if (this.size === 0) this.filter = null;
     if ((newest?.older ?? null) === null) this.superseded.delete(key);
     else this.superseded.add(key);
   }
@@ -180,6 +197,13 @@ export class KeyTypes {
     this.hash.subtract(hash);
     this.bytes -= bytes;
   }
+}
+
+/** The high bits of FNV-1a, after a multiplication that spreads the last byte. */
+function filterBitOf(bytes: Uint8Array, start: number, end: number): number {
+  let hash = 0x811c9dc5;
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] ?? 0), 0x1000193);
+  return Math.imul(hash, 0x9e3779b1) >>> (32 - filterBits);
 }
 
 /** From `newest` to the oldest. */

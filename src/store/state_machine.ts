@@ -15,7 +15,7 @@ import type { ReadStatus, ReadOptions } from "./query_executor.ts";
 import type { Records } from "./records.ts";
 import type { ValueLoad } from "./memory/mod.ts";
 import type { RevisionTimes } from "./revision_times.ts";
-import type { OnceRequest, Settings } from "../wire/mod.ts";
+import type { CommandCursor, OnceRequest, Settings } from "../wire/mod.ts";
 import type { StoreFiles } from "./store_files.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Spaces } from "./spaces.ts";
@@ -191,8 +191,8 @@ export interface KeyValueStore {
 /** What a leader needs to check a put against the recorded types. */
 export interface TypeIndex {
   readonly isEmpty: boolean;
-  /** The current type of a key, which is given as `keyText`; null if the key has no record. */
-  typeOf(key: string): ValueType | null;
+  /** The current type of the key of a put; null if the key has no record. */
+  typeOf(put: CommandCursor): ValueType | null;
   /** False for a retry, which changes nothing. */
   isNewRequest(request: OnceRequest): boolean;
 }

@@ -370,7 +370,10 @@ export class Store implements KeyValueStore {
     const { keys, sessions } = this.state;
     return {
       isEmpty: keys.types.size === 0,
-      typeOf: (key) => keys.types.at(key)?.type ?? null,
+      typeOf: (put) =>
+        keys.types.mayHave(put.commands, put.keyStart, put.keyEnd)
+          ? (keys.types.at(put.keyText())?.type ?? null)
+          : null,
       isNewRequest: (request) => sessions.find(sessions.idOf(request)).kind === "new",
     };
   }
