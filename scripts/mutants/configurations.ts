@@ -8,88 +8,93 @@ const guard = "src/service/type_guard.ts";
 const follower = "src/client/watch/typed_keys.ts";
 const documents = "src/service/keys/documents.ts";
 
+/** The episode has the most deployments. */
+function stored(name: string, edit: Edit): Mutant {
+  return { ...mutant(name, edit), faults: ["deployments"] };
+}
+
 /** Without faults, the clients make the most calls. */
 function calm(name: string, edit: Edit): Mutant {
   return { ...wholeMutant(name, edit), faults: [] };
 }
 
 export const configurationMutants: readonly Mutant[] = [
-  mutant("types: the delete of a range leaves them", {
+  stored("types: the delete of a range leaves them", {
     file: "src/store/range_delete.ts",
     find: "deleted > 0 && !isSingleKey(range)",
     replace: "false",
   }),
-  mutant("types: a branch without a change records them", {
+  stored("types: a branch without a change records them", {
     file: "src/store/txn.ts",
     find: "if (this.changed === 0) return;",
     replace: "",
   }),
-  mutant("types: a compaction ignores the kept deployments", {
+  stored("types: a compaction ignores the kept deployments", {
     file: "src/store/key_space.ts",
     find: "oldestOf: this.past.oldestRevisionOf",
     replace: "oldestOf: () => target",
   }),
-  mutant("types: a page stays valid after a change", {
+  stored("types: a page stays valid after a change", {
     file: types,
     find: "Math.min(page.validUntil, version.revision - 1)",
     replace: "Math.min(page.validUntil, version.revision)",
   }),
-  mutant("past: a put by hand is not recorded", {
+  stored("past: a put by hand is not recorded", {
     file: "src/store/commands.ts",
     find: "keys.past.recordNow();",
     replace: "void 0;",
   }),
-  mutant("past: the delete of a range is not recorded", {
+  stored("past: the delete of a range is not recorded", {
     file: "src/store/commands.ts",
     find: "if (result.changed > 0) yield* keys.past.record(budget);",
     replace: "",
   }),
-  mutant("past: a lower setting evicts nothing", {
+  stored("past: a lower setting evicts nothing", {
     file: "src/store/commands.ts",
     find: "yield* keys.past.limit(state.settings.history_deployments, budget);",
     replace: "",
   }),
-  mutant("past: the state before the oldest deployment is dropped", {
+  stored("past: the state before the oldest deployment is dropped", {
     file: journal,
     find: "(numbered.at(-count)?.revision ?? 0) - 1",
     replace: "(numbered.at(-count)?.revision ?? 0)",
   }),
-  mutant("past: a merged edit hides the state before a deployment", {
+  stored("past: a merged edit hides the state before a deployment", {
     file: journal,
     find: "(deployment?.revision ?? Infinity) - 1)",
     replace: "deployment?.revision ?? Infinity)",
   }),
-  mutant("past: a rollback counts as a deployment", {
+  stored("past: a rollback counts as a deployment", {
     file: past,
     find: "if (restores === 0) journal.addDeployment(origin);",
     replace: "if (true) journal.addDeployment(origin);",
   }),
-  mutant("past: a prefix ignores the needs of the prefix around it", {
+  stored("past: a prefix ignores the needs of the prefix around it", {
     file: past,
     find: "journal !== null; journal = journal.parent) {\n      if (from > journal.floor",
     replace: "journal !== null; journal = null) {\n      if (from > journal.floor",
   }),
-  mutant("past: an eviction frees no version", {
+  stored("past: an eviction frees no version", {
     file: past,
     find: "yield* this.sweep(journal.range, budget);",
     replace: "",
   }),
-  mutant("past: keys with a lease are kept", {
+  stored("past: keys with a lease are kept", {
     file: past,
     find: "!versions.isTombstone(row) && versions.rows.lease(row) === 0",
     replace: "!versions.isTombstone(row)",
   }),
-  mutant("past: a range beyond the prefix is served", {
+  stored("past: a range beyond the prefix is served", {
     file: past,
     find: ".filter((journal) => journal.contains(range))",
     replace: "",
   }),
-  mutant("past: an erasure drops nothing", {
+  stored("past: an erasure drops nothing", {
     file: "src/store/key_space.ts",
     find: "yield* this.past.erase(Math.min(revision, this.history.compactedRevision), budget);",
     replace: "",
   }),
-  mutant("past: a message loses its byte order mark", {
+  stored("past: a message loses its byte order mark", {
     file: "src/wire/common_fields.ts",
     find: "ignoreBOM: true",
     replace: "ignoreBOM: false",

@@ -11,6 +11,7 @@ import type { EpisodeName, Plan } from "../run/plan.ts";
 import { startClients } from "../workload/clients.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { comeBack, returnAfterCompaction } from "./comeback.ts";
+import { deployAndCompact, forDeployments } from "./deployments.ts";
 import { commitAlone } from "./lone_commits.ts";
 import { loseValues } from "./lost_values.ts";
 import { forQueueOrders, readByCreation } from "./queue_orders.ts";
@@ -33,6 +34,7 @@ const episodes: Readonly<Record<EpisodeName, Episode>> = {
   "entry-rot": { changes: forCorruption, play: repairEntry },
   "space-rot": { changes: forCorruption, play: scrubSpaces },
   "queue-orders": { changes: forQueueOrders, play: readByCreation },
+  deployments: { changes: forDeployments, play: deployAndCompact },
   "lost-values": { changes: forCorruption, play: loseValues },
   "lost-ends": { changes: forForgetting, play: ({ cluster }) => runScript(cluster, loseEnd(cluster)) },
   repairs: { changes: forRepairs, play: ({ cluster }) => runScript(cluster, playRepair(cluster)) },

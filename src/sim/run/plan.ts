@@ -61,6 +61,7 @@ const faultModes = {
   "space-rot": "episode", // values are corrupt in several spaces of one node, which then scrubs its disk
   "lost-values": "episode", // an entry needs a corrupt value while no peer responds, and then a segment is lost
   "queue-orders": "episode", // nested ranges are read by creation, with short slices and little memory
+  deployments: "episode", // nested prefixes are deployed and edited in a short history, while nodes crash
   "lost-ends": "episode", // a node in the only quorum of a write loses the end of its log
   repairs: "episode", // such a node gets an old copy of its disk or loses its log, and is repaired
   "deposed-leaders": "episode", // a repaired old copy first hears a leader that it has helped to depose

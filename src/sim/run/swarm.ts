@@ -136,6 +136,7 @@ const frequencies: Partial<Record<FaultName, Frequency>> = {
   "accepted-losses": { period: 5 },
   "deposed-leaders": { period: 17 },
   comebacks: { period: 5 },
+  deployments: { period: 4 },
   "queue-orders": { period: 6 },
   "entry-rot": { period: 7 },
   "space-rot": { period: 9 },

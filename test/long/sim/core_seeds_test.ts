@@ -41,6 +41,7 @@ const episodeMarks = {
   "lost-values": "repair: entry waits for a peer",
   "lost-ends": "floor: node waits",
   "deposed-leaders": "floor: beside a deposed leader",
+  deployments: "past: floor raised",
   "queue-orders": "store: queue ordered in slices",
 };
 

@@ -1,7 +1,8 @@
 /** What the reference expects of reads and commands, before a protocol gives the result its form. */
 import { type Change, keptKeys, oldestOf, revisionsOf, versionsOf, unreadable } from "../../model/reference_history.ts";
 import { expiryAuthor } from "../../../wire/mod.ts";
-import { matches } from "../../checks/matches.ts";
+import { around } from "../../model/reference_past.ts";
+import { matches, oneOf } from "../../checks/matches.ts";
 import { covers } from "../../model/reference_policy.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
@@ -40,8 +41,15 @@ export function expectRead(
     tolerates: at === undefined ? [] : ["TIME_UNKNOWN", "COMPACTED"],
     expect(store) {
       // The time is resolved by a read of its own, so the revision in the response may be a later one.
-      if (at !== undefined)
-        return formOf(keptKeys(store, spanOf(keys), times.revisionAt(at.getTime(), store.revision)), {});
+      if (at !== undefined) {
+        const timed = times.revisionAt(at.getTime(), store.revision);
+        // Before the history, a time selects the last change of a deployed prefix. Only keys with a lease can show that.
+        const changes = around(store.pasts, spanOf(keys)).map(({ edits, deployments }) =>
+          Math.max(1, ...[...edits, ...deployments.map((one) => one.revision)].filter((one) => one <= timed)),
+        );
+        const candidates = [timed, ...changes.filter((one) => one > 1 && one <= store.compactedRevision)];
+        return oneOf(...candidates.map((one) => formOf(keptKeys(store, spanOf(keys), one), {})));
+      }
       return (
         unreadable(store, revision, spanOf(keys)) ??
         formOf(keptKeys(store, spanOf(keys), revision), { revision: store.revision })

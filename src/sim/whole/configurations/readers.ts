@@ -57,13 +57,15 @@ export function polledView(session: Session, prefix: string): View {
   };
 }
 
-/** One request for the document, now or at a past revision. */
+/** One request for the document, now, at a past revision or at a time. */
 export function documentCall(draw: Draws): Call {
   const { session, host } = draw;
   const prefix = draw.of(prefixes);
-  const revision = draw.chance(0.5) ? drawRevision(draw) : undefined;
-  const consistency = revision === undefined ? draw.consistency() : "linearizable";
-  const query = { prefix, revision, consistency };
+  const { at, consistency: drawn } = draw.moment();
+  const revision = at === undefined && draw.chance(0.5) ? drawRevision(draw) : undefined;
+  const consistency = revision === undefined ? drawn : "linearizable";
+  const query = { prefix, revision, at, consistency };
+  const { times } = session.cluster.ledger.of(session.space);
   return {
     name: "GET /v1/document",
     input: query,
@@ -74,9 +76,12 @@ export function documentCall(draw: Draws): Call {
     },
     needs: rootOnly,
     isStale: consistency === "stale",
+    tolerates: at === undefined ? [] : ["TIME_UNKNOWN", "COMPACTED"],
     expect(store) {
-      const document = failureAt(store, prefix, revision) ?? httpDocumentAt(store, prefix, revision);
-      return typeof document === "string" ? { revision: revision ?? store.revision, document } : document;
+      const wanted = at === undefined ? (revision ?? store.revision) : times.revisionAt(at.getTime(), store.revision);
+      const document = failureAt(store, prefix, revision) ?? httpDocumentAt(store, prefix, wanted);
+      // Before the history, a time selects the last change of the prefix.
+      return typeof document === "string" ? { document, ...(at === undefined && { revision: wanted }) } : document;
     },
   };
 }
