@@ -89,6 +89,17 @@ export const configurationMutants: readonly Mutant[] = [
     find: ".filter((journal) => journal.contains(range))",
     replace: "",
   }),
+  {
+    ...mutant("past: a partly applied entry shows what it drops", {
+      file: "src/store/prior_store.ts",
+      find: "keys.past.generation === summary.pastGeneration",
+      replace: "true",
+    }),
+    scenario: {
+      file: "test/store/past_test.ts",
+      title: "a partly applied entry does not show what a setting in it drops",
+    },
+  },
   stored("past: an erasure drops nothing", {
     file: "src/store/key_space.ts",
     find: "yield* this.past.erase(Math.min(revision, this.history.compactedRevision), budget);",

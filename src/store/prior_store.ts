@@ -54,17 +54,21 @@ export class PriorStore {
 
   /**
    * Whether `query` can be served from this state. Lease queries cannot, because entries change leases in place, nor
-   * can queries for revisions that were compacted since.
+   * can queries for revisions that were compacted since, or for a kept past that has changed.
    */
   canServe(query: Query): boolean {
-    const { keys } = this;
+    const { keys, summary } = this;
+    const hasSamePast = keys.past.generation === summary.pastGeneration;
     switch (query.kind) {
       case "get":
       case "range":
       case "count":
-      case "created":
+      case "created": {
+        const revision = query.revision ?? keys.revision;
+        return keys.hasRevision(revision) && (hasSamePast || revision >= summary.compactedRevision);
+      }
       case "types":
-        return keys.hasRevision(query.revision ?? keys.revision);
+        return keys.hasRevision(query.revision ?? keys.revision) && hasSamePast;
       case "turn":
         return keys.hasRevision(keys.revision);
       case "history":
@@ -73,10 +77,10 @@ export class PriorStore {
       case "rangeHistory":
       case "revisionAt":
       case "times":
-        return keys.isUncompacted;
+        return keys.isUncompacted && hasSamePast;
       case "deployments":
       case "keptRevisionAt":
-        return keys.past.generation === this.summary.pastGeneration;
+        return hasSamePast;
       case "settings":
       case "aliases":
         return true;

@@ -28,6 +28,7 @@ import {
   reopened,
   thrown,
 } from "./driver.ts";
+import { applyInSlices, queriesAbout } from "./slices.ts";
 
 const app = { start: bytes("app/"), end: prefixEnd(bytes("app/")) };
 const times = (count, make) => Array.from({ length: count }, (_, at) => make(at));
@@ -182,6 +183,18 @@ test("a long read starts again if its kept revision is dropped between two slice
   while (step() === "unfinished");
   const failed = written(wire.writeRange, { ...app, limit: null, keysOnly: false, revision: 2 });
   expect(responses.peek()).toEqual(read(store, failed).bytes(responses.length));
+});
+
+test("a partly applied entry does not show what a setting in it drops", () => {
+  const command = { kind: "set", settings: { history_deployments: 0 } };
+  const [store, before] = [new Store(), new Store()];
+  for (const one of [store, before]) {
+    apply(one, deploy("app/", [put("app/a", "1")]), put("app/a", "2"));
+    compactAll(one);
+  }
+  const entry = nextEntry(store, payloadOf([command, ...times(20, (at) => put(`other/${at}`, ""))]));
+  applyInSlices({ store, before }, entry, 2, queriesAbout(bytes("app/a"), 2));
+  expect(isCompacted(() => get(store, "app/a", 2))).toBe(true);
 });
 
 test("an erasure drops the past and the types of deleted keys up to its revision, and the numbers go on", () => {

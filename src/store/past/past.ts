@@ -30,7 +30,7 @@ const unlimited = new WorkBudget(Infinity);
 
 export class Past {
   readonly kept: KeptVersions;
-  /** Rises before a list of deployments changes. Local to the node. */
+  /** Rises before a list of deployments changes, and before anything is dropped. Local to the node. */
   generation = 0;
   /** The revisions that were skipped while a journal existed. Replaced, never changed. */
   skips: readonly RevisionGap[] = [];
@@ -157,6 +157,7 @@ export class Past {
   /** Drops what only revisions before `revision` show. A prefix of which nothing is left is forgotten. */
   *erase(revision: number, budget: WorkBudget): SlicedWork {
     const unused = new Set<Journal>();
+    this.generation++; // the caller drops types too
     for (const journal of this.prefixes.all) {
       yield* this.raiseFloor(journal, revision, budget);
       if (journal.isEmpty && this.keys.count(journal.range) === 0) unused.add(journal);
@@ -259,6 +260,7 @@ export class Past {
     const { kept } = this;
     for (let step = journal.mergeExcess(); step !== null; step = journal.mergeExcess()) {
       mark("past: edit merged");
+      this.generation++;
       this.changed.add(journal); // it may have been measured between two slices
       for (const { key, revision } of step.merged) {
         this.prune(key, kept.positionAt(key, revision));
