@@ -12,7 +12,14 @@ const revisionsPerRound = 12;
 
 export function forDeployments({ delayMs, writeMs }: Plan): Partial<Plan> {
   const shares = { recordShare: 0.5, leasedPutShare: 0.2, readWeight: 0.1 };
-  return { ...shares, clients: 3, keys: nestedKeys, historyReaders: 2, hasQueueReader: false, pauseMs: 2 * (delayMs + writeMs) };
+  return {
+    ...shares,
+    clients: 3,
+    keys: nestedKeys,
+    historyReaders: 2,
+    hasQueueReader: false,
+    pauseMs: 2 * (delayMs + writeMs),
+  };
 }
 
 export function deployAndCompact(scene: Scene): void {
