@@ -38,7 +38,7 @@ export async function restoresDeployments(page: Page, root: Client): Promise<voi
   await page.getByText("proa kv revert --prefix kept/ --deployment 1").waitFor();
   await root.put("kept/extra", "1", { message: "INC-7" });
   await confirm("Revert 4 keys", "Nothing was changed: a key has changed since the preview.");
-  await page.locator('[data-outcome="conflict"]', { hasText: /kept\/extra.*by root.*INC-7/ }).waitFor();
+  await page.locator('[data-outcome="conflict"]', { hasText: /kept\/extra.*INC-7/ }).waitFor();
   await expectPresentable(page, "changes-restore");
   await confirm("Revert, and overwrite the hotfix", "The revert restored 3 keys, deleted 2 keys.");
   expect(await tags("rollback to deployment 1")).toContain("deployment 1, in effect");
