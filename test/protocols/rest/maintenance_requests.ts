@@ -29,6 +29,7 @@ export async function askFileTasks(
   await client.put("large", "v".repeat(40_000));
   for (const call of ["POST /v1/erase", "POST /v1/scrub"])
     await askUntil(api, url, call, '"done"', json({ id: "a", local: false }));
+  await askUntil(api, url, "POST /v1/erase", '"done"', json({ id: "b", revision: 1 }));
   await askUntil(api, url, "POST /v1/scrub", '"age_ms"', json({ recent: true }));
   leader.disk.hang();
   await askUntil(api, url, "POST /v1/scrub", '"running"', json({ local: true }));

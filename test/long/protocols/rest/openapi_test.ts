@@ -308,7 +308,7 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
   await ask("POST /v1/level", json({ level: 1 }));
   await ask("POST /v1/auth/expiries", json({ tokens: [{ id: "a", expires_at: 1 }] }));
   for (const age of ["1h", "none"]) {
-    await ask("PATCH /v1/settings", json({ history_age: age }));
+    await ask("PATCH /v1/settings", json({ history_age: age, history_deployments: age === "none" ? 10 : 5 }));
     await ask("GET /v1/settings");
   }
   expect((await ask("GET /v1/kv?at=0s")).status).toBe(200);
