@@ -70,7 +70,7 @@ export function drawUndo(draw: Draws): LibraryCall | null {
       if (isAtomic && others.some(({ key, previous }) => !hasValueOf(previous, store.keys.get(key) ?? null)))
         return { error: "PRECONDITION_FAILED" };
       const isDeployment =
-        options.asDeployment && restoresNoHotfix(draw, { span, revision: result.revision, written }, store, next);
+        options.asDeployment && restoresNoHotfix(draw, { revision: result.revision, written }, store, next);
       const annotation = annotationOf(options.message, isDeployment) ?? undefined;
       const records = { then: recordsOf(store, next, span), else: {} };
       store.execute({ kind: "txn", conditions: [], then: written.map(revertOf), else: [], records, annotation });
@@ -102,17 +102,10 @@ function mayBeSkipped(draw: Draws, { key }: Change, store: ReferenceStore, next:
   return store.changesAfter(draw.store.revision).some(isOfKey) && !next.changesAfter(store.revision).some(isOfKey);
 }
 
-/**
- * A compaction during the call may erase a delete that was a hotfix. A delete after the apply withholds the mark too, if the
- * undo reads it as a hotfix. The next revision shows what the undo saw.
- */
+/** A compaction during the call may erase a delete that was a hotfix. The next revision shows what the undo saw. */
 function restoresNoHotfix(
   draw: Draws,
-  {
-    span,
-    revision,
-    written,
-  }: { readonly span: KeySpan; readonly revision: number; readonly written: readonly Change[] },
+  { revision, written }: { readonly revision: number; readonly written: readonly Change[] },
   store: ReferenceStore,
   next: ReferenceStore,
 ): boolean {
@@ -120,8 +113,7 @@ function restoresNoHotfix(
   const interval = { first: draw.store, last: store, until, states: draw.states };
   const restored = written.map(({ key }) => possibleHotfixes(key, interval));
   if (restored.some((hotfixes) => !hotfixes.includes(null))) return false;
-  const hasLaterDelete = store.changesAfter(revision).some(({ key, version }) => version === null && isIn(key, span));
-  const isCertain = !hasLaterDelete && restored.flat().every((hotfix) => hotfix === null);
+  const isCertain = restored.flat().every((hotfix) => hotfix === null);
   return isCertain || next.changesAfter(store.revision)[0]?.annotation?.isDeployment === true;
 }
 
