@@ -135,6 +135,14 @@ export const configurationMutants: readonly Mutant[] = [
     find: "(types !== null && !haveSameTypes(types, this.types))",
     replace: "false",
   }),
+  {
+    ...wholeMutant("document: a follower keeps an erased type", {
+      file: follower,
+      find: "if (copy.regainsTypedKey(writes)) knownUntil = null;",
+      replace: "",
+    }),
+    scenario: { file: "test/client/recorded_types_test.ts", title: "a follower forgets the type of a deleted key" },
+  },
   calm("document: a node serves the document that it knows", {
     file: documents,
     find: "isUsable && state.revision >= newest",

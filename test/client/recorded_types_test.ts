@@ -55,6 +55,20 @@ test("an apply records the type of each value, its nulls, and the slashes of its
     expect(Object.keys(await typesOf(client))).toEqual(["big", "f", "n", "raw", "s", "t", "x/y"]);
   }));
 
+test("a follower forgets the type of a deleted key after an erasure", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const anything = { "~standard": { validate: (value) => ({ value }) } };
+    await client.apply("app/", { port: 1, workers: 4 });
+    await client.delete("app/workers");
+    await client.admin.compact();
+    const documents = client.prefix("app/").object(anything).follow();
+    expect((await documents.next()).value).toEqual({ port: 1 });
+    await client.admin.erase();
+    await client.put("app/workers", "16");
+    expect((await documents.next()).value).toEqual({ port: 1, workers: "16" });
+    await documents.return();
+  }));
+
 test("the apply of a view records no types, so its codec alone decides what a key may hold", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const view = client.prefix("app/").json();

@@ -91,6 +91,8 @@ export async function* followTypedKeys(
     for await (const { revision, events, initial } of store.watch({ prefix }, { ...watchOptions, progress: true })) {
       for (const { key, now } of events) writes.set(keyText(key), now !== null && isInDocument(now) ? now : null);
       if (initial === true) continue;
+      // An erasure drops the type of a deleted key without a revision.
+      if (copy.regainsTypedKey(writes)) knownUntil = null;
       let types: Types | null = null;
       if (knownUntil === null || revision > knownUntil)
         ({ types, validUntil: knownUntil } = await typesAt(revision, knownUntil));
@@ -118,6 +120,11 @@ class Copy implements FollowedState {
 
   keys(): MapIterator<string> {
     return this.byKey.keys();
+  }
+
+  /** Whether `writes` create a key whose type has outlasted its delete. */
+  regainsTypedKey(writes: ReadonlyMap<string, KeyValue | null>): boolean {
+    return writes.entries().some(([key, item]) => item !== null && !this.byKey.has(key) && this.types.has(key));
   }
 
   /** Returns whether the state differs. A null write is a delete, and null `types` are unchanged. */

@@ -88,7 +88,11 @@ export class Follower {
     const { reference } = session;
     const isRestored = reference !== floor.reference;
     const found = find(floor) ?? (isRestored ? find({ reference, position: 0 }) : null);
-    check(found !== null, "U7", () => `${text()}, which is wrong or outdated; the current view is ${show(this.view.of(reference.store))}`);
+    check(
+      found !== null,
+      "U7",
+      () => `${text()}, which is wrong or outdated; the current view is ${show(this.view.of(reference.store))}`,
+    );
     this.last = view;
     this.floor = found;
     if (this.view.isComplete !== true || last === undefined || isRestored || found.position === floor.position) return;
