@@ -175,6 +175,7 @@ async function unchangedUntil(call: Call, request: DocumentRequest, revision: nu
     if (summary === null || summary.count > 0) return null;
     changes = { ...changes, from: summary.next };
     if (summary.next.revision <= summary.revision) continue;
+    // An apply that changes a null also writes a key near it, but another transaction need not.
     const { start, end } = changes;
     const range = { start, end, revision: summary.revision, since: revision, consistency: request.consistency };
     const types = await listTypes({ ...call, memory: undefined }, range).catch((error: unknown) => {
@@ -202,17 +203,13 @@ async function renderCurrent(call: Call, request: DocumentRequest): ReturnType<t
 
 /** How often a waiting call checks that the space has a leader. A poll on another node cannot be cancelled, and ends then. */
 const pollMs = 2000;
-/** An apply to a parent prefix can change a null, and write no key of this prefix. A call looks for that at this interval. */
-const nullCheckMs = 5000;
 
 /** Resolves when the document may have changed, at `endsAt`, or when this node may no longer learn of a change. */
 function awaitChange(call: Call, request: DocumentCall, revision: number, endsAt: number): Promise<void> {
   const { context, caller, label } = call;
   const { clock, router, group } = context;
   const { gone, client, consistency } = request;
-  const nullCheckAt = clock.now() + nullCheckMs;
-  const keepsWaiting = (passed: number): boolean =>
-    (consistency === "stale" || !router.outages.has(group)) && (passed <= revision || clock.now() < nullCheckAt);
+  const isConnected = (): boolean => consistency === "stale" || !router.outages.has(group);
   return new Promise((resolve, reject) => {
     let cancelPoll = (): void => undefined;
     const end = (error?: ProaError): void => {
@@ -226,11 +223,11 @@ function awaitChange(call: Call, request: DocumentCall, revision: number, endsAt
     const cancelTimer = clock.at(endsAt, stop);
     gone?.addEventListener("abort", stop);
     const poll = (changes: ChangesQuery): void => {
-      const watched = { query: changes, timeoutMs: pollMs, caller, label, client, onIdle: keepsWaiting };
+      const watched = { query: changes, timeoutMs: pollMs, caller, label, client, onIdle: isConnected };
       cancelPoll = watchChanges(context, watched, (outcome) => {
         if (outcome.kind === "failed") return end(isCompacted(outcome.error) ? undefined : outcome.error);
         const summary = summaryOf(outcome.body);
-        if (summary === null || summary.count > 0 || !keepsWaiting(summary.next.revision - 1)) end();
+        if (summary === null || summary.count > 0 || !isConnected()) end();
         else poll({ ...changes, from: summary.next });
       });
     };

@@ -90,16 +90,17 @@ test("a wait ends with the next different document, or with 304 after its time",
     expect((await third).status).toBe(404);
   }));
 
-test("a wait notices a null that an apply to a parent prefix has added", () =>
+test("a new null changes the document, even if no key of its prefix has changed", () =>
   inVirtualTime({ nodes: 1 }, async ({ client, leader }) => {
     await client.apply("app/", { a: 1, db: { host: "a" } });
     const next = read(leader, "prefix=app/db/&wait=1m", await read(leader, "prefix=app/db/"));
     await until(() => waiters(leader) === 1);
     await client.apply("app/", { a: 2, db: { host: "a", user: null } });
-    const { clock } = leader.service.context;
-    const appliedAt = clock.now();
-    expect((await next).body).toBe('{"host":"a","user":null}');
-    expect(clock.now() - appliedAt).toBeLessThan(10_000);
+    const { body, tag } = await next;
+    expect(body).toBe('{"host":"a","user":null}');
+    const txn = { then: [{ op: "put", key: "other", value: "1" }], types: [{ key: "app/db/zone", type: "null" }] };
+    expect((await send(leader.url, "POST /v1/txn", { body: txn })).answer).toMatchObject({ succeeded: true });
+    expect((await read(leader, "prefix=app/db/", { tag })).body).toBe('{"host":"a","user":null,"zone":null}');
   }));
 
 test("a quiet prefix keeps its tag and its wait while other writes are compacted", () =>
