@@ -57,8 +57,8 @@ test("an atomic revert after a hotfix names its author and writes nothing, as a 
     const proa = commandsWith({ env: { PROA_ENDPOINTS: node.endpoint, PROA_TIMEOUT: "30s" } });
     const as = (user: string, line: string, input?: string) =>
       proa(`PROA_USER=${user}:${passwords[user]} proa ${line}`, input);
-    await as("writer", "kv apply - --prefix app/", "a: 1\nb: 1\n");
-    await as("writer", "kv apply - --prefix app/", "a: 2\nb: 2\nc: 2\n");
+    await as("writer", "kv apply - --prefix app/", "a: v1\nb: 1\n");
+    await as("writer", "kv apply - --prefix app/", "a: v2\nb: 2\nc: 2\n");
     await as("root", "put app/a s3cret");
     await as("root", "del app/b");
     const undo = "kv revert --prefix app/ --rev 2 --until 3";
@@ -74,7 +74,7 @@ test("an atomic revert after a hotfix names its author and writes nothing, as a 
       { key: "app/a", reason: "conflict", type: "put", revision: 4, author: "root", time: expect.any(String) },
       { key: "app/b", reason: "conflict", type: "delete", revision: 5, author: "root", time: expect.any(String) },
     ]);
-    for (const key of ["a", "b"]) await as("root", `put app/${key} 1`);
+    for (const key of ["a", "b"]) await as("root", `put app/${key} ${key === "a" ? "v1" : 1}`);
     expect(await as("reader", `${undo} --dry-run`)).toBe("0 added, 0 changed, 1 deleted\n- app/c\n");
     expect(await as("reader", `${undo} --dry-run --json`)).not.toContain("before");
     expect(await as("reader", `${undo} --dry-run --values`)).toEndWith("- app/c\n    -2\n");
