@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { applyKeys } from "../../src/client/apply/apply.ts";
 import { differences } from "../../src/client/keys/differences.ts";
-import { revert, revertAtomically } from "../../src/client/keys/revert.ts";
+import { revert, revertAtomically, revertInBatches } from "../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
 import { readTypes } from "../../src/client/keys/types.ts";
 import { type Client, connect } from "../../src/connect.ts";
@@ -192,6 +192,18 @@ test("the undo of the first typed apply removes its first records, and ignores l
     await client.put("app/c", "3");
     expect(await applied.undo()).toEqual({ skipped: [] });
     expect(await stateOf(client)).toEqual({ texts: ["app/a=1", "app/b=1", "app/c=3"], types: {} });
+  }));
+
+test("a revert in batches restores a deleted prefix whose nulls fill a batch of their own", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const nulls = Array.from({ length: 300 }, (_, at) => [`n${at}`, null]);
+    const { revision } = await client.apply("app/", new Map([["z", 1], ...nulls]));
+    const before = await stateOf(client);
+    await client.deleteRange({ prefix: "app/" });
+    const changes = differences(client, app, { from: revision, until: revision + 1 }, { leases: true });
+    const results = await Array.fromAsync(revertInBatches(revertStoreOf(client), changes));
+    expect(results.filter(({ outcome }) => outcome === "restored")).toHaveLength(301);
+    expect(await stateOf(client)).toEqual(before);
   }));
 
 test("an undo does not take back a later change of the type", () =>

@@ -14,7 +14,7 @@ export interface TypeDifference {
   readonly after: KeyType | null;
   /** Set for the first record of a key, and for the first nulls of a range. An apply does not count these as changes. */
   readonly isFirst?: boolean;
-  /** For a null: the nearest key. A record changes only together with a key. */
+  /** For a null: the nearest key of the older revision. A record changes only together with a key. */
   readonly beside?: Uint8Array | undefined;
 }
 
@@ -40,7 +40,7 @@ export async function* withTypes<Pair extends Versions>(
   const differing = differingRecords(records).reverse();
   let previous: Uint8Array | undefined;
   function* nullsBefore(pair: Pair | null): Generator<WithTypes<Pair>, void, void> {
-    const next = pair?.after?.lease === 0 ? pair.key : undefined;
+    const next = pair?.before?.lease === 0 ? pair.key : undefined;
     for (let record = differing.at(-1); record !== undefined; record = differing.at(-1)) {
       const { key, before, after } = record;
       if (pair !== null && compareBytes(key, pair.key) >= 0) return;
@@ -52,7 +52,7 @@ export async function* withTypes<Pair extends Versions>(
   }
   for await (const pair of pairs) {
     if (differing.length > 0) yield* nullsBefore(pair);
-    if (pair.after?.lease === 0) previous = pair.key;
+    if (pair.before?.lease === 0) previous = pair.key;
     const record = differing.at(-1);
     if (record === undefined || compareBytes(record.key, pair.key) !== 0) {
       yield pair;
