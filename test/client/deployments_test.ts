@@ -1,9 +1,12 @@
 /** The library and HTTP list the deployments of a prefix, and a rollback restores one without losing a hotfix unseen. */
 import { expect, test } from "bun:test";
 import { z } from "zod";
+import { connect } from "../../src/connect.ts";
+import { commandsWith } from "../cli/in_process.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
+import { enableUsers, passwords } from "../service/users.ts";
 
 const statuses = async (client) =>
   (await client.deployments("app/")).map(({ number, status }) => `${number} ${status}`);
@@ -111,6 +114,31 @@ test("a rollback says why there is no deployment to restore", () =>
     expect(await problem("a/app/", 1.5)).toContain("not a positive integer");
     await client.rollback("a/app/");
     expect(await problem("a/app/")).toContain("is no longer kept");
+  }));
+
+test("a reader plans a rollback, and a user who may write only the changed keys undoes a deployment", () =>
+  withSingleNode({ hasFastPasswords: true }, async (node) => {
+    await enableUsers(node);
+    const as = (user, password = passwords[user]) =>
+      connect({ endpoints: [node.endpoint], credentials: { user, password } });
+    using root = as("root");
+    using reader = as("reader");
+    for (const pool of [1, 2]) await root.apply("app/", { host: "db1", pool });
+    expect((await reader.rollback("app/", { dryRun: true })).changed).toEqual(["pool"]);
+    expect((await rejection(reader.rollback("app/"))).code).toBe("FORBIDDEN");
+    expect((await rejection(reader.deployments(""))).code).toBe("FORBIDDEN");
+    await root.admin.addRole({
+      name: "pool",
+      rights: [
+        { access: "read", prefix: "app/" },
+        { access: "write", key: "app/pool" },
+      ],
+    });
+    await root.admin.addUser({ name: "ada", password: "secret", roles: ["pool"] });
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: node.endpoint, PROA_USER: "ada:secret", PROA_TIMEOUT: "30s" } });
+    expect(await proa("proa kv revert --prefix app/ --rev 2 --until 3")).toEndWith(
+      "restored 1 keys, deleted 0 rev=4\n",
+    );
   }));
 
 test("below level 10, a rollback asks for the upgrade, and a deleted key stays a hotfix", () =>

@@ -21,6 +21,7 @@ import type { Client } from "../../../src/client/client.ts";
 import { numberAt, numbered } from "../../../src/client/keys/deployments.ts";
 import { differences } from "../../../src/client/keys/differences.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
+import { commandsIn, isCommand } from "../../../src/lib/connected_command.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
 
@@ -150,6 +151,7 @@ async function choose(
   return chooseDeployment(client, { prefix, number, action: subcommand }, {}).catch((error: unknown) => {
     if (!(error instanceof ProaError) || number !== undefined || !["NOT_FOUND", "UPGRADE_NEEDED"].includes(error.code))
       throw error;
+    if (commandsIn(error.hintParts).some((command) => isCommand(command, "kv diff"))) throw error;
     const byTime = ["; to see the changes of the last ten minutes: ", kvCommand("diff", request, ["--at", "10m"])];
     throw error.with({ hint: [...error.hintParts, ...byTime] });
   });

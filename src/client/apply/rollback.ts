@@ -4,7 +4,7 @@
  */
 import { nullIfFailed, proa, type Hint } from "../../lib/errors.ts";
 import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
-import { displayKey } from "../../lib/key_text.ts";
+import { displayKey, isTypableKey, percentEncode, utf8Text } from "../../lib/key_text.ts";
 import { optionWords } from "../../lib/shell_quote.ts";
 import { featureLevels, keyBytes, keyText, type StoredDeployment } from "../../wire/mod.ts";
 import type { Admin } from "../admin.ts";
@@ -47,12 +47,17 @@ export async function chooseDeployment(
   const kept = listDeployments([deployed]).map((one) => one.number);
   const [newest = 0, oldest = 0] = [kept[0], kept.at(-1)];
   const name = displayKey(prefix);
-  const missing = wanted === null ? `the deployment before ${numberAt(deployed)}` : `deployment ${wanted}`;
-  if (wanted === null ? numberAt(deployed) === 1 : wanted > newest) {
-    const problem =
-      wanted === null ? `deployment 1 is in effect, and ${name} has none before it` : `${name} has no ${missing}`;
-    throw notFound(action, problem, ["to list the deployments: ", listCommand(prefix)]);
+  const first = wanted === null && numberAt(deployed) === 1 ? numbered(deployed, 1) : null;
+  if (first !== null) {
+    const before = proa`kv diff ${prefixWords(prefix)} --rev ${first.revision - 1}`;
+    throw notFound(action, `deployment 1 is in effect, and ${name} has none before it`, [
+      "to compare with the keys before it: ",
+      before,
+    ]);
   }
+  if ((wanted ?? 0) > newest)
+    throw notFound(action, `${name} has no deployment ${wanted}`, ["to list the deployments: ", listCommand(prefix)]);
+  const missing = wanted === null ? `the deployment before ${numberAt(deployed)}` : `deployment ${wanted}`;
   const hint = `${kept.length === 1 ? `only deployment ${newest} is` : `deployments ${oldest} to ${newest} are`} kept`;
   throw notFound(
     action,
@@ -97,7 +102,14 @@ function notFound(action: string, problem: string, hint: Hint): NotAppliedError 
 }
 
 function listCommand(prefix: Uint8Array) {
-  return proa`kv history ${optionWords("prefix", new TextDecoder().decode(prefix))} --deployments`;
+  return proa`kv history ${prefixWords(prefix)} --deployments`;
+}
+
+function prefixWords(prefix: Uint8Array): readonly string[] {
+  const text = utf8Text(prefix);
+  return text !== null && isTypableKey(text)
+    ? optionWords("prefix", text)
+    : [...optionWords("prefix", percentEncode(prefix)), "--key-encoding", "percent"];
 }
 
 /** Here, a hotfix is a key that differs from the deployment in effect. So the keys of an earlier rollback are none. */

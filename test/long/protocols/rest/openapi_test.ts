@@ -1,5 +1,9 @@
 /** The OpenAPI document matches the routes: every route is documented, and real responses match and cover the document. */
 import { expect, test } from "bun:test";
+import { applyKeys } from "../../../../src/client/apply/apply.ts";
+import type { Client } from "../../../../src/mod.ts";
+import { systemClock } from "../../../../src/runtime/system_clock.ts";
+import { send } from "../../../service/users.ts";
 import { eventJson } from "../../../../src/events/mod.ts";
 import { samples } from "../../../events/samples.ts";
 import { isObject, type Schema } from "../../../helpers/json_schema.ts";
@@ -30,6 +34,7 @@ test("a single node gives the documented statuses", () =>
   withSingleNode(async (single) => askOne((api = new DescribedApi(await documentOf(single))), single)));
 test("the join routes give the documented statuses", () => withSingleNode((single) => askJoin(api, single)));
 test("a history with authors has the documented fields", () => withSingleNode((single) => askAuthors(api, single)));
+test("deployments and types have the documented fields", () => withSingleNode((single) => askDeployments(api, single)));
 test("maintenance gives the documented statuses", () => inVirtualTime((scene) => askMaintenance(api, scene)));
 test("scrubs and erasures give the documented statuses", () =>
   inVirtualTime({ nodes: 5 }, (scene) => askFileTasks(api, scene)));
@@ -79,6 +84,33 @@ async function documentOf({ url }: TestNode): Promise<Schema> {
   if (!isObject(document)) throw new Error("the document is no object");
   expect(document["openapi"]).toBe("3.1.0");
   return document;
+}
+
+async function askDeployments(
+  api: DescribedApi,
+  { url, client }: TestNode & { readonly client: Client },
+): Promise<void> {
+  const ask = (call: string, init?: Init): Promise<Response> => api.ask(url, call, init);
+  for (const prefix of [Buffer.from("a/"), Buffer.of(0xff, 0x2f)]) {
+    const key = Buffer.concat([prefix, Buffer.from("b/c")]);
+    const puts = [{ key, value: Buffer.from("1"), ifRevision: null }];
+    const request = { prefix, puts, ifRevision: null, dryRun: false, requestId: null, message: "why" };
+    await applyKeys({ store: client, clock: systemClock }, request, {});
+    const [key_b64, prefix_b64] = [key, prefix].map((bytes) => bytes.toString("base64"));
+    const then = [{ op: "put", key_b64, value: '["0x1F"]' }];
+    const types = [{ key_b64, type: "list", slashes: [0], numbers: [0] }];
+    const status = async (rollback: unknown) =>
+      (await ask("POST /v1/txn?message=why", json({ then, types, rollback }))).status;
+    expect(await status({ ...(prefix[0] === 0xff ? { prefix_b64 } : { prefix: "a/" }), restores: 1 })).toBe(200);
+    for (const wrong of [{ prefix_b64, restores: 0 }, { restores: 1 }, { prefix_b64, restores: 1, x: 1 }, 1])
+      expect((await send(url, "POST /v1/txn", { body: { then, rollback: wrong } })).status).toBe(400);
+  }
+  const nulls = Array.from({ length: 140 }, (_, at) => ({ key: `n/${at}`.padEnd(8000, "x"), type: "null" }));
+  await ask("POST /v1/txn?large=true", json({ then: [{ op: "put", key: "n/", value: "" }], types: nulls }));
+  await ask("GET /v1/deployments");
+  for (const prefix of ["a/", "%ff", "n/"]) await ask(`GET /v1/types?prefix=${prefix}`);
+  await client.admin.compact();
+  expect((await ask("GET /v1/types?revision=2")).status).toBe(410);
 }
 
 async function askOne(api: DescribedApi, node: TestNode): Promise<void> {
