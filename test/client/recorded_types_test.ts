@@ -122,6 +122,25 @@ test("a change of a null writes a key of its folder, so an apply of that folder 
     expect(await client.apply("app/db/", values.db, { ifRevision: revision })).toMatchObject({ ok: false });
   }));
 
+test("an apply records the type of an added key although an erasure follows its plan", () =>
+  withSingleNode(async ({ client }) => {
+    await client.apply("app/", { a: 1 });
+    await client.delete("app/a");
+    await client.admin.compact();
+    const store = {
+      range: client.range.bind(client),
+      history: client.history.bind(client),
+      async run(operation, options) {
+        if (operation.kind === "write") await client.admin.erase();
+        return client.run(operation, options);
+      },
+    };
+    const puts = [{ key: keyBytes("app/a"), value: keyBytes("2"), type: keyTypeOf("number"), ifRevision: null }];
+    const request = { prefix: app.start, puts, ifRevision: null, dryRun: false, requestId: null, failOnHotfix: false };
+    await applyKeys({ store, clock: systemClock }, request, {});
+    expect(await typesOf(client)).toEqual({ a: "number" });
+  }));
+
 test("an apply starts again if another apply changes only a null after the plan was read", () =>
   withSingleNode(async ({ client }) => {
     await client.apply("app/", { a: 1, b: 1 });

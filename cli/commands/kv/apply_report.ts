@@ -14,6 +14,7 @@ import type { ReviewedPlan } from "../../../src/client/apply/apply.ts";
 import type { KeyFate, Plan } from "../../../src/client/apply/plan.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
+import { sameKeyType } from "../../../src/lib/value_types.ts";
 import { keyBytes, keyText } from "../../../src/wire/mod.ts";
 
 interface Applied extends ReviewedPlan {
@@ -103,7 +104,8 @@ export async function* changesOf(
   { plan, client }: Pick<Applied, "plan" | "client">,
   hasValues: boolean,
 ): AsyncGenerator<readonly Change[], void, void> {
-  const types = new Map(plan.records.map(({ key, stored, type }) => [keyText(key), { before: stored, after: type }]));
+  const differing = plan.records.filter(({ stored, type }) => !sameKeyType(stored, type));
+  const types = new Map(differing.map(({ key, stored, type }) => [keyText(key), { before: stored, after: type }]));
   const nulls = plan.nullChanges.map(({ key }) => ({ key, modRevision: 0, put: null }));
   const changes = [...plan.changes, ...nulls].sort((a, b) => Buffer.compare(a.key, b.key));
   for (let start = 0; start < changes.length; start += concurrentGetsMax) {

@@ -7,7 +7,7 @@ import { keyBytes, keyText, type TypeChange } from "../../wire/mod.ts";
 import type { PlannedKey, WantedKeys } from "./plan.ts";
 import type { KeyDecision } from "./planner.ts";
 
-/** A record that differs from the stored one. */
+/** A record that differs from the stored one, or that of an added key. */
 export interface PlannedRecord extends TypeChange {
   readonly stored: KeyType | null;
   /** False if the configuration is the same without it: the first record of a stored key, or the removal of an unused one. */
@@ -48,7 +48,9 @@ export class RecordPlanner {
     const wanted = fate === "deleted" ? (this.nulls.get(name) ?? null) : recordOf(put?.type);
     const stored = this.take(name);
     const isKept = fate === "skipped" || (fate === "unchanged" && put === null);
-    if (isKept || sameKeyType(stored, wanted)) return null;
+    // An erasure can drop the record of a missing key before the transaction.
+    const mayBeErased = fate === "added" && stored !== null;
+    if (isKept || (sameKeyType(stored, wanted) && !mayBeErased)) return null;
     // A key that exists hides the record of a null.
     const hasType = stored !== null && stored.type !== "null";
     const isRequired = fate === "added" || (fate === "deleted" ? wanted !== null : hasType);
