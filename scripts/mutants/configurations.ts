@@ -13,9 +13,9 @@ function stored(name: string, edit: Edit): Mutant {
   return { ...mutant(name, edit), faults: ["deployments"] };
 }
 
-/** Without faults, the clients make the most calls. */
+/** With a mild fault, the clients make the most calls. */
 function calm(name: string, edit: Edit): Mutant {
-  return { ...wholeMutant(name, edit), faults: [] };
+  return { ...wholeMutant(name, edit), faults: ["drift"] };
 }
 
 export const configurationMutants: readonly Mutant[] = [
@@ -158,6 +158,14 @@ export const configurationMutants: readonly Mutant[] = [
     find: "revision: this.revision, since: null",
     replace: "revision: null, since: null",
   }),
+  {
+    ...wholeMutant("types: an apply relies on the record of a missing key", {
+      file: "src/client/apply/records.ts",
+      find: " && !mayBeErased",
+      replace: "",
+    }),
+    scenario: { file: "test/client/recorded_types_test.ts", title: "although an erasure follows its plan" },
+  },
   calm("rollback: it restores no nulls", {
     file: "src/client/apply/rollback.ts",
     find: "return { prefix, puts, nulls };",

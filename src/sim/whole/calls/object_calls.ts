@@ -3,6 +3,8 @@ import type { Schema } from "../../../client/views/codec.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { utf8Text } from "../../../lib/key_text.ts";
 import { keyBytes } from "../../../wire/mod.ts";
+import { oneOf } from "../../checks/matches.ts";
+import { spanOfPrefix } from "../../workload/operations.ts";
 import { type FoundKey, valueBytes } from "../../workload/versions.ts";
 import { keyPrefix } from "./draws.ts";
 import { expectRead } from "./expectations.ts";
@@ -21,6 +23,8 @@ export const entriesSchema: Schema<unknown, string> = {
   },
 };
 
+const invalid = { error: "INVALID_REQUEST" };
+
 export const objectCalls = callsOf({
   "object.get"(draw) {
     const moment = { ...draw.moment(), consistency: "linearizable" } as const;
@@ -31,20 +35,27 @@ export const objectCalls = callsOf({
           .prefix(keyPrefix)
           .object(entriesSchema)
           .get({ ...limits, ...moment }),
-      ...expectRead(draw, { start: keyPrefix, end: `${keyPrefix.slice(0, -1)}0` }, moment, (found) =>
-        found.some(({ key, version }) => version.lease === 0 && utf8Text(keyBytes(key)) === null)
-          ? { error: "INVALID_REQUEST" }
-          : expectedEntries(keyPrefix, found),
-      ),
+      ...expectRead(draw, spanOfPrefix(keyPrefix), moment, (found) => {
+        const keys = found.flatMap(({ key, version }) => (version.lease === 0 ? key : []));
+        if (keys.some((key) => utf8Text(keyBytes(key)) === null)) return invalid;
+        const entries = expectedEntries(keyPrefix, found);
+        // The clients of configurations check whether a slash belongs to a name.
+        return hasParentKey(keys) ? oneOf(entries, invalid) : entries;
+      }),
       tolerates: ["COMPACTED", "TIME_UNKNOWN"],
     };
   },
 });
 
+/** Whether a key has both a value and keys below it. Such keys form no document, unless an apply has recorded their names. */
+export function hasParentKey(keys: readonly string[]): boolean {
+  return keys.some((key) => keys.some((other) => other.startsWith(`${key}/`)));
+}
+
 /** The output of {@link entriesSchema} for the keys under `prefix`. */
 export function expectedEntries(prefix: string, found: readonly FoundKey[]): string {
   const lines = found
-    .filter(({ version }) => version.lease === 0)
+    .filter(({ key, version }) => version.lease === 0 && !(key.endsWith("/") && version.length === 0)) // it marks a folder
     .map(
       ({ key, version }) => `${textOf(keyBytes(key.slice(prefix.length)))}=${utf8Text(valueBytes(version)) ?? "bytes"}`,
     );

@@ -8,7 +8,7 @@ import { check } from "../../run/violation.ts";
 import { type FoundKey, valueBytes } from "../../workload/versions.ts";
 import { keyPrefix } from "../calls/draws.ts";
 import { itemOf, textOf } from "../calls/library_calls.ts";
-import { entriesSchema, expectedEntries } from "../calls/object_calls.ts";
+import { entriesSchema, expectedEntries, hasParentKey } from "../calls/object_calls.ts";
 import { matches, show } from "../../checks/matches.ts";
 import { type Session } from "./session.ts";
 
@@ -106,7 +106,8 @@ export class Follower {
 /** The ways in which the library follows the keys under `prefix`, which ends with a slash. */
 export function keyViews(session: Session, prefix: string): readonly View[] {
   const isText = prefix !== keyPrefix || !session.cluster.mix.isBinary;
-  return [mirrorView, emptinessView, ...(isText ? [textView, objectView] : [])].map((viewOf) =>
+  const isDocument = isText && (prefix !== keyPrefix || !hasParentKey(session.cluster.mix.keys));
+  return [mirrorView, emptinessView, ...(isText ? [textView] : []), ...(isDocument ? [objectView] : [])].map((viewOf) =>
     viewOf(session, prefix),
   );
 }
