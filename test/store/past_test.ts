@@ -40,6 +40,19 @@ const deploymentsOf = (store, query = app) =>
 const lastWriteOf = (store, key) =>
   wire.readLastWriteResponse(read(store, written(wire.writeLastWriteQuery, { key: bytes(key), revision: null })));
 
+test("the reader of a part of a prefix gets its deployments without authors and messages", () => {
+  const store = new Store();
+  apply(store, { kind: "author", name: "ada" }, deploy("app/", [put("app/secret", "1")], { message: "leaked key" }));
+  const origins = (start, end) =>
+    deploymentsOf(store, { start: bytes(start), end: end && bytes(end) }).flatMap(({ deployments }) =>
+      deployments.map(({ number, author, message }) => [number, author, message]),
+    );
+  expect([origins("app/", "app0"), origins("", null)].flat()).toEqual(times(2, () => [1, "ada", "leaked key"]));
+  expect([origins("app/db/", "app/db0"), origins("a", "app/s"), origins("app/t", null)].flat()).toEqual(
+    times(3, () => [1, "", ""]),
+  );
+});
+
 test("ten deployments outlast a million writes to other keys, with their authors, times and messages", () => {
   const store = new Store();
   const noise = payloadOf(times(1000, (at) => put(`beat/${at}`, "x")));

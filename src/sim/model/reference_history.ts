@@ -15,7 +15,7 @@ import type {
   TypesQuery,
 } from "../workload/queries.ts";
 import type { FoundKey } from "../workload/versions.ts";
-import { type KeySpan, spanOf, isIn } from "../workload/operations.ts";
+import { type KeySpan, spanOf, spanOfPrefix, isIn } from "../workload/operations.ts";
 
 export interface Change extends KeyChange {
   /** `revoke` and `expiry`: the key was deleted with its lease. */
@@ -53,7 +53,11 @@ export function expectedResponse(
   if (query.kind === "turn") return { revision, turn: expectedTurn(view, query) };
   if (query.kind === "deployments") {
     const kept = overlapping(view.pasts, query).filter(({ deployments }) => deployments.length > 0);
-    return { revision, prefixes: kept.map(({ prefix, deployments }) => ({ prefix, deployments })) };
+    const listed = kept.map(({ prefix, deployments }) => {
+      const isWhole = query.start <= prefix && spanOfPrefix(prefix).end <= query.end;
+      return { prefix, deployments: deployments.map((one) => (isWhole ? one : { ...one, author: "", message: "" })) };
+    });
+    return { revision, prefixes: listed };
   }
   if (query.kind === "history") {
     const wanted = versionsOf(view, query.key, query.below ?? Infinity);

@@ -111,6 +111,11 @@ export class Journal {
     return this.covers(start) && (bound === null || (end !== null && compareBytes(end, bound) <= 0));
   }
 
+  isWithin({ start, end }: KeyRange): boolean {
+    const bound = this.range.end;
+    return compareBytes(start, this.prefix) <= 0 && (end === null || (bound !== null && compareBytes(bound, end) <= 0));
+  }
+
   shows(revision: number): boolean {
     return this.showsAny({ from: revision, to: revision + 1 });
   }

@@ -6,6 +6,7 @@ import {
   type DeploymentsResponse,
   keyBytes,
   type KeyRange,
+  noAuthor,
   noBytes,
 } from "../../wire/mod.ts";
 import type { KeySpace } from "../key_space.ts";
@@ -80,11 +81,16 @@ export class Past {
     return found.find((change) => change !== null) ?? null;
   }
 
+  /** The reader of a part of a prefix learns no author or message, because a deployment may have changed none of its keys. */
   deploymentsOf(range: KeyRange): DeploymentsResponse["prefixes"] {
-    return this.prefixes
-      .overlapping(range)
-      .filter(({ deployments }) => deployments.length > 0)
-      .map(({ prefix, deployments }) => ({ prefix, deployments: deployments.toReversed() }));
+    const found = this.prefixes.overlapping(range).filter(({ deployments }) => deployments.length > 0);
+    return found.map((journal) => {
+      const hidden = journal.isWithin(range) ? {} : { author: noAuthor, message: "" };
+      return {
+        prefix: journal.prefix,
+        deployments: journal.deployments.map((one) => ({ ...one, ...hidden })).reverse(),
+      };
+    });
   }
 
   /** Whether an erasure up to `revision` would drop anything of a journal. */
