@@ -256,7 +256,6 @@ function transactionOf(
   const stored = store.typesAt(span);
   const typedKeys = isComplete ? [...new Set([...stored.keys(), ...plan.map(({ key }) => key)])] : written;
   const types = typedKeys
-    .filter((key) => (store.keys.get(key)?.lease ?? 0) === 0)
     .map((key) => ({ key, type: typeOf(apply, key) }))
     .filter(({ key, type }) => !isDeepStrictEqual(type, stored.get(key) ?? null));
   // A record needs a revision, and so does the first deployment. The result shows in which state the apply has looked for one.

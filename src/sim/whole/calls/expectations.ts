@@ -78,7 +78,12 @@ export function pageOf<T>(
 
 export function expectHistory(
   key: string,
-  options: { readonly consistency: string; readonly below: number | undefined; readonly limit: number | undefined },
+  options: {
+    readonly consistency: string;
+    readonly below: number | undefined;
+    readonly limit: number | undefined;
+    readonly times?: boolean;
+  },
   formOf: (
     versions: ReturnType<typeof pageOf<Change>>,
     header: Pick<ReferenceStore, "revision" | "compactedRevision">,
@@ -90,7 +95,8 @@ export function expectHistory(
     expect: (store) =>
       formOf(pageOf(versionsOf(store, key, options.below), options.limit), {
         revision: store.revision,
-        compactedRevision: oldestOf(store, spanOf({ key })),
+        // Only the query with authors reports where the kept versions begin.
+        compactedRevision: options.times === false ? store.compactedRevision : oldestOf(store, spanOf({ key })),
       }),
   };
 }

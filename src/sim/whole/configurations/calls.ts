@@ -6,6 +6,7 @@ import { matches, oneOf } from "../../checks/matches.ts";
 import { unreadable } from "../../model/reference_history.ts";
 import { deploymentsOf, numbered, overlapping } from "../../model/reference_past.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
+import { check } from "../../run/violation.ts";
 import { isIn, noLease, spanOfPrefix } from "../../workload/operations.ts";
 import type { Deployment } from "../../workload/queries.ts";
 import { rootOnly } from "../checks/access.ts";
@@ -94,15 +95,19 @@ export function rollbackCall(
     tolerates: raceErrors,
     expect(store, next) {
       const isOwn = isRevisionOf(store, next, { prefix, message });
-      // The deployment may be evicted between the plan and its transaction.
-      const target = targetIn(store) ?? (isOwn ? targetIn(draw.store) : undefined);
-      if (target === undefined) return { error: "NOT_FOUND" };
-      if (failOnHotfix && losesHotfix(store, prefix, target)) return unexplained;
-      if (dryRun) return { revision: store.revision, deployment: target.number };
-      if (!isRestored(isOwn ? next : store, target)) return unexplained;
-      if (isOwn) Object.assign(store, next);
-      if ((deploymentsOf(store, prefix)[0]?.number ?? target.number) !== target.number) return unexplained;
-      return { revision: store.revision, deployment: target.number };
+      // The call chooses its target before it makes its plan.
+      const targets = draw.states.map(targetIn);
+      const after = isOwn ? next : store;
+      const isUndisturbed = deploymentsOf(store, prefix) === deploymentsOf(draw.store, prefix);
+      const isReached = (target: Deployment): boolean =>
+        isRestored(after, target) && (deploymentsOf(after, prefix)[0]?.number ?? target.number) === target.number;
+      const reached = targets
+        .filter((target) => target !== undefined)
+        .filter((target) => dryRun || isReached(target))
+        .filter((target) => !failOnHotfix || !isUndisturbed || !losesHotfix(store, prefix, target));
+      if (isOwn && reached.length > 0) Object.assign(store, next);
+      const results = reached.map((target) => ({ revision: store.revision, deployment: target.number }));
+      return oneOf(...results, ...(!isOwn && targets.includes(undefined) ? [{ error: "NOT_FOUND" }] : []));
     },
   });
 }
@@ -241,8 +246,18 @@ export const etcdConfigurationCalls = {
   put(draw) {
     const key = draw.of(documentKeys);
     const { text, stored } = drawText(draw);
+    const call = etcdCall(draw, "KV/Put", { key: keyBytes(key), value: keyBytes(text) });
+    const checkError = (error: unknown): never => {
+      check(
+        !String(error).includes("apply has recorded"),
+        "U33",
+        () => `the etcd API has refused a put: ${String(error)}`,
+      );
+      throw error;
+    };
     return {
-      ...etcdCall(draw, "KV/Put", { key: keyBytes(key), value: keyBytes(text) }),
+      ...call,
+      send: () => call.send().catch(checkError),
       needs: rootOnly,
       expect: (store) => ({
         header: { revision: store.execute({ kind: "put", key, ...stored, ifRevision: null, ...noLease }).revision },
