@@ -15,13 +15,13 @@ import { Availability } from "./checks/availability.ts";
 import { recoveryMs, type WholeCluster } from "./world/whole_cluster.ts";
 import { plainCall, makeCall } from "./clients/caller.ts";
 import { Follower, keyViews } from "./clients/follower.ts";
-import type { Configurations } from "./configurations/configurations.ts";
+import type { ConfigurationClients } from "./configurations/configuration_clients.ts";
 import { Session } from "./clients/session.ts";
 import { Workload, asRoot } from "./clients/workload.ts";
 import { fileOfBytes, BackupFile, type RestoredGroup } from "../../storage/mod.ts";
 import { fetchBackup } from "./calls/admin_calls.ts";
 
-export async function checkRestore(cluster: WholeCluster, configurations: Configurations | null): Promise<void> {
+export async function checkRestore(cluster: WholeCluster, configurations: ConfigurationClients | null): Promise<void> {
   // The id of a restored single node is random, so its run could not be repeated.
   if (cluster.hosts.length < 2) return;
   // A client moves to another cluster only if that has the majority of its endpoints.

@@ -28,7 +28,7 @@ import { HostLosses, sparePlanOf } from "./spares/host_losses.ts";
 import { SpareCluster } from "./spares/spare_cluster.ts";
 import { oldCopyPlanOf, restoreOldCopy } from "./old_copies.ts";
 import { removalPlanOf, Removals } from "./removals.ts";
-import { Configurations } from "./configurations/configurations.ts";
+import { ConfigurationClients } from "./configurations/configuration_clients.ts";
 import { checkRestore } from "./restore.ts";
 import { strandingPlanOf, strandLeaders } from "./strandings.ts";
 import { upgradeCluster, upgradePlanOf } from "./upgrades.ts";
@@ -133,7 +133,7 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await workload.startEpisodes();
   workload.startKeyClients();
   workload.startOtherClients();
-  const configurations = plan.recordShare > 0 ? new Configurations(cluster) : null;
+  const configurations = plan.recordShare > 0 ? new ConfigurationClients(cluster) : null;
   configurations?.start();
   const endFaults = startFaults(cluster, plan, wholeFaults(workload.operate.bind(workload)));
   const forwardedCalls = plan.faults.has("disconnects") ? new ForwardedCalls(cluster) : null;

@@ -12,7 +12,7 @@ import type { Host } from "../world/host.ts";
 import { plainRoute } from "./calls/admin_calls.ts";
 import { makeCall, plainCall } from "./clients/caller.ts";
 import { Session } from "./clients/session.ts";
-import { Configurations } from "./configurations/configurations.ts";
+import { ConfigurationClients } from "./configurations/configuration_clients.ts";
 import { awaitOneLeader } from "./strandings.ts";
 import type { WholeCluster } from "./world/whole_cluster.ts";
 import type { Build } from "./world/whole_node.ts";
@@ -56,7 +56,7 @@ export async function upgradeCluster(cluster: WholeCluster): Promise<void> {
   }
   check(cluster.groups.of(0).level === floorLevel, "U9", () => "the level has risen above the floor by itself");
   // Some configurations are applied without records first, and get their types from a later apply.
-  const configurations = new Configurations(cluster);
+  const configurations = new ConfigurationClients(cluster);
   configurations.start();
   await cluster.sleep(between(random, 0, 1000));
   await raiseToNewest(cluster, random);

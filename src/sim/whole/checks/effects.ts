@@ -3,6 +3,7 @@
  * its author (U2 to U4, I15). A revision of any key has an annotation only if its call has that annotation (I17).
  */
 import { isCallMark } from "../../../protocols/etcd/call_marks.ts";
+import { show } from "../../checks/matches.ts";
 import type { Reference } from "../../model/reference.ts";
 import { ViolationError, check } from "../../run/violation.ts";
 import { type CallChecker, type CallRecord, nameOf, runAt } from "./calls.ts";
@@ -49,7 +50,12 @@ export function checkEffects(checker: CallChecker, reference: Reference): void {
     if (assign(position, new Set())) continue;
     const record = records.findLast((one) => explains(one, position));
     const where = `entry ${after.entry.index}`;
-    check(record !== undefined, "U1", () => `no call explains a change in ${where}, at revision ${after.revision}`);
+    check(
+      record !== undefined,
+      "U1",
+      () =>
+        `no call explains a change in ${where}, at revision ${after.revision}: ${show(changesAt(position).map(({ key, version }) => ({ key, version })))}`,
+    );
     checkEffect(record, isPermitted(record, position));
     check(isAuthor(record, position), "I15", () => `${nameOf(record)} has the author "${after.author}" in ${where}`);
     throw new ViolationError("U2", `${nameOf(record)} took effect twice, or not as reported, in ${where}`);

@@ -138,8 +138,10 @@ export function listCall(draw: Draws, prefix = draw.of(prefixes)): Call {
   });
 }
 
-/** The calls of the native protocols, by name. */
-export const configurationCalls = {
+type CallName = "apply" | "rollback" | "list" | "HTTP list" | "types" | "put" | "delete" | "typed read";
+
+/** The calls of the native protocols. */
+export const configurationCalls: Readonly<Record<CallName, CallDraw>> = {
   apply: (draw) => applyCall(draw),
   rollback(draw) {
     const prefix = draw.of(prefixes);
@@ -239,10 +241,10 @@ export const configurationCalls = {
       expect: (store) => failureAt(store, prefix, revision) ?? canonical(documentAt(store, prefix, revision)),
     });
   },
-} as const satisfies Record<string, CallDraw>;
+};
 
 /** The etcd API refuses no value, and reads no revision below the compacted one. */
-export const etcdConfigurationCalls = {
+export const etcdConfigurationCalls: Readonly<Record<string, CallDraw>> = {
   put(draw) {
     const key = draw.of(documentKeys);
     const { text, stored } = drawText(draw);
@@ -275,7 +277,7 @@ export const etcdConfigurationCalls = {
         unreadable(store, revision) === null ? { count: store.find(span, revision).length } : etcdFailure("compacted"),
     };
   },
-} as const satisfies Record<string, CallDraw>;
+};
 
 /** A past revision, usually at or next to a deployment. */
 export function drawRevision(draw: Draws): number {

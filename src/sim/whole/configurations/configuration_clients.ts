@@ -22,7 +22,7 @@ import { documentCall, polledView, typedView } from "./readers.ts";
 /** A call in a healed cluster may still meet a connection or an election from the time of the faults. */
 const attemptsMax = 10;
 
-export class Configurations {
+export class ConfigurationClients {
   private readonly random: Random;
   private readonly space: string;
   private readonly followers: Follower[] = [];
@@ -131,11 +131,11 @@ const limitDeployments: CallDraw = (draw) => {
 };
 
 /** A lock, a key that is deleted again, or a key with a lease inside a configuration. A compaction must remove all three. */
-async function makeTraffic({ library, random, cluster }: Session): Promise<void> {
+async function makeTraffic({ library, random, cluster }: Session): Promise<unknown> {
   const kind = pick(random, ["lock", "deleted", "leased"] as const);
   if (kind === "lock") return (await library.lock("busy", { ttlMs: 1000, timeoutMs: 2000 })).release();
-  if (kind === "leased") return void (await library.put(`${outerPrefix}alive`, "yes", { ttlMs: 1000 }));
+  if (kind === "leased") return library.put(`${outerPrefix}alive`, "yes", { ttlMs: 1000 });
   const key = `busy/${cluster.mix.count++}`;
   await library.put(key, "");
-  await library.delete(key);
+  return library.delete(key);
 }
