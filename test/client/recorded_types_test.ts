@@ -225,6 +225,15 @@ test("a revert in batches restores a deleted prefix whose nulls fill a batch of 
     expect(await stateOf(client)).toEqual(before);
   }));
 
+test("an undo does not write a key with a lease whose record the apply has cleared", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.apply("app/", { a: 1, held: 1 });
+    const { revision } = await client.put("app/held", "2", { ttlMs: 60_000 });
+    await (await client.apply("app/", { a: 2 })).undo();
+    expect((await client.get("app/a")).text).toBe("1");
+    expect((await revisionsOf(client)).held).toBe(revision);
+  }));
+
 test("an undo does not take back a later change of the type", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     await client.apply("app/", { a: "1" });

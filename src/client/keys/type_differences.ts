@@ -60,6 +60,11 @@ export async function* withTypes<Pair extends Versions>(
     }
     differing.pop();
     const { before, after } = record;
+    // An apply clears the old record of a key that a program holds under a lease. A revert must not write that key.
+    if ((pair.before?.lease ?? 0) !== 0 && (pair.after?.lease ?? 0) !== 0) {
+      yield pair;
+      continue;
+    }
     const isFirst = pair.before !== null && pair.after !== null && (before === null || before.type === "null");
     yield { ...pair, types: { before, after, isFirst } };
   }

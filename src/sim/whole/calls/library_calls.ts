@@ -141,8 +141,10 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
         return [...keys].toSorted().flatMap((key) => {
           const [before, after] = [from, until].map((at) => keptKeys(store, range, at).find((one) => one.key === key));
           const [old, type] = [from, until].map((at) => store.typesAt(range, at).get(key));
-          // The first type of a key is no difference.
-          return before?.version.value === after?.version.value && (old === undefined || isDeepStrictEqual(old, type))
+          const isLeased = [before, after].every((one) => (one?.version.lease ?? 0) !== 0);
+          // The first type of a key is no difference, nor is the type of a key with a lease.
+          return before?.version.value === after?.version.value &&
+            (isLeased || old === undefined || isDeepStrictEqual(old, type))
             ? []
             : [{ before: itemOf(before), after: itemOf(after) }];
         });
