@@ -1,6 +1,5 @@
 /** The steps that test how Changes marks deployments, and restores one. */
 import { expect } from "bun:test";
-import { z } from "zod";
 import type { Client } from "../../src/mod.ts";
 import { expectPresentable, type Page } from "./browser.ts";
 import { button } from "./controls.ts";
@@ -13,7 +12,7 @@ export async function restoresDeployments(page: Page, root: Client): Promise<voi
     { port: 80, pool: 1 },
     { port: 81, pool: 1 },
   ];
-  const document = () => root.prefix("kept/").object(z.record(z.string(), z.unknown())).get();
+  const document = async () => (await fetch(new URL("/v1/document?prefix=kept/", page.url()))).json();
   const tags = async (first: string): Promise<readonly string[]> => {
     await page.locator(".revision-entry:first-child .deployment", { hasText: first }).waitFor();
     return textsOf(page.locator(".deployment"));

@@ -146,7 +146,7 @@ export async function* eventsIn(
   }
 }
 
-function compactedError(revision: number): api.RequestError {
+export function compactedError(revision: number): api.RequestError {
   const message = `The values before revision ${integer(revision)} have been compacted`;
   return new api.RequestError({ ok: false, status: 410, code: "COMPACTED", message, hint: "" });
 }

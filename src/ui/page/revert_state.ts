@@ -18,7 +18,7 @@ import { compareBytes } from "../../lib/key_order.ts";
 import * as api from "./api.ts";
 import { type Bytes, fromUint8Array, prefixEnd } from "./bytes.ts";
 import type { Scope } from "./change_feed.ts";
-import { differencesIn, typesIn } from "./change_reads.ts";
+import { compactedError, differencesIn, typesIn } from "./change_reads.ts";
 import { releaseHolds } from "./change_state.ts";
 import {
   type DeploymentRecord,
@@ -147,14 +147,19 @@ async function* changesOf(
   const whole = { start: deployedPrefix ?? "", end: prefixEnd(deployedPrefix ?? "") };
   for (const range of readable === null ? [whole] : partsOf(whole, readable)) {
     const scope = { space, range };
-    const [before, after] = await Promise.all([typesIn(space, range, revision - 1), typesIn(space, range, revision)]);
+    const [before, after] = await Promise.all([
+      typesIn(space, range, revision - 1),
+      typesIn(space, range, revision),
+    ]).catch((error: unknown) => {
+      throw api.asRequestError(error).code === "COMPACTED" ? compactedError(revision) : error;
+    });
     const recorded = new Set([...before, ...after].map(({ key }) => fromUint8Array(key)));
     // The types need the changes in key order. The deletes of other keys, which may be many, do not wait for that.
     const held: Difference[] = [];
     for await (const page of differencesIn(scope, revision, "linearizable")) {
       const isHeld = (change: Difference): boolean =>
         recorded.size > 0 && (change.after !== null || recorded.has(fromUint8Array(change.key)));
-      held.push(...page.filter(isHeld));
+      for (const change of page) if (isHeld(change)) held.push(change);
       yield page.filter((change) => !isHeld(change) && needsRevert(change));
     }
     held.sort((a, b) => compareBytes(a.key, b.key));
