@@ -226,7 +226,7 @@ test.skipIf(noTerminal !== null)(`export escapes control characters only on a te
   }),
 );
 
-test("an import restores the YAML of plain names and single lines", () => {
+test("an import restores the YAML of plain names and single lines", async () => {
   const words = fc.constantFrom(..."a 0 7 1.10 0x1F 0o7 1e3 1_0 null true No y 2027-01-09 _ __proto__ kind".split(" "));
   const marks = fc.constantFrom(
     ...Array.from({ length: 95 }, (_, at) => String.fromCharCode(32 + at)),
@@ -248,5 +248,5 @@ test("an import restores the YAML of plain names and single lines", () => {
     const texts = read.map(({ command }) => [command.key, command.value].map((bytes) => Buffer.from(bytes).toString()));
     expect(texts.sort()).toEqual(pairs.sort());
   });
-  fc.assert(property, { numRuns: 200, seed: 1 });
+  await fc.assert(property, { numRuns: 200, seed: 1 });
 });

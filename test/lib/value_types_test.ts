@@ -2,14 +2,14 @@ import { expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { fitsType, keyTypeOf, namesOf, numberOf, typedValue } from "../../src/lib/value_types.ts";
 
-test("a record gives the names of its key back, under any prefix", () => {
+test("a record gives the names of its key back, under any prefix", async () => {
   const name = fc.string({ unit: fc.constantFrom("a", "/", "é"), maxLength: 4 });
   const property = fc.property(fc.array(name, { minLength: 1, maxLength: 4 }), (names) => {
     const record = keyTypeOf("string", names);
     expect(namesOf(names.join("/"), record)).toEqual(names);
     expect(namesOf(`x/y/${names.join("/")}`, record)).toEqual(["x", "y", ...names]);
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });
 
 test("a prefix that ends within a name leaves the rest of that name", () => {
