@@ -1,5 +1,6 @@
 /** The calls that deploy, edit and read a typed configuration, and what the reference expects of them (U32 to U34). */
 import { isDeepStrictEqual } from "node:util";
+import type { ApplyResult } from "../../../client/apply/from_object.ts";
 import type { Schema } from "../../../client/views/codec.ts";
 import { featureLevels, keyBytes } from "../../../wire/mod.ts";
 import { matches, oneOf } from "../../checks/matches.ts";
@@ -40,7 +41,11 @@ export const documentSchema: Schema<unknown, string> = {
 const raceErrors = ["PRECONDITION_FAILED", "COMPACTED"] as const;
 const unexplained = { error: "the state does not fit the call" };
 
-export function applyCall(draw: Draws, prefix = draw.of(prefixes)): Call {
+export function applyCall(
+  draw: Draws,
+  prefix = draw.of(prefixes),
+  onApplied: (result: ApplyResult) => void = () => undefined,
+): Call {
   const current = documentAt(draw.store, prefix);
   const isWhole = draw.store.keys.has("cfg/db/port");
   const document = isWhole && draw.chance(0.4) ? drawVariant(draw, current, prefix) : drawDocument(draw, prefix);
@@ -53,8 +58,11 @@ export function applyCall(draw: Draws, prefix = draw.of(prefixes)): Call {
     hasTexts(store) && (hasDocument(store) || (!mustRecord && store.typesAt(spanOfPrefix(prefix)).size === 0));
   return callOf(draw, "apply of a document", {
     input: { prefix, document: canonical(document), message },
-    send: (client, { signal }) =>
-      client.apply(prefix, document, { signal, message, failOnHotfix: false, allowShrink: true }),
+    async send(client, { signal }) {
+      const result = await client.apply(prefix, document, { signal, message, failOnHotfix: false, allowShrink: true });
+      if (result.ok) onApplied(result);
+      return result;
+    },
     needs: rootOnly,
     tolerates: raceErrors,
     expect(store, next) {
@@ -66,6 +74,28 @@ export function applyCall(draw: Draws, prefix = draw.of(prefixes)): Call {
       Object.assign(store, next);
       // The number is read after the write.
       return { revision: next.revision, deployment: oneOf(own?.number, undefined) };
+    },
+  });
+}
+
+/** Unless the prefix has changed since the apply, its undo restores the earlier document. U28 covers the other cases. */
+export function undoCall(draw: Draws, prefix: string, applied: ApplyResult): Call {
+  const message = newMessage(draw);
+  const { revision } = applied;
+  return callOf(draw, "undo of a document", {
+    input: { prefix, revision, message },
+    send: (_client, { signal }) => applied.undo({ signal, message }),
+    needs: rootOnly,
+    tolerates: raceErrors,
+    expect(store, next) {
+      const isUndisturbed = [...store.changesAfter(revision), ...store.typeChanges].every(
+        (one) => one.revision <= revision || !one.key.startsWith(prefix),
+      );
+      if (!isRevisionOf(store, next, { prefix, message })) return isUndisturbed ? unexplained : {};
+      if (isUndisturbed && canonical(documentAt(next, prefix)) !== canonical(documentAt(next, prefix, revision - 1)))
+        return unexplained;
+      Object.assign(store, next);
+      return { skipped: [] };
     },
   });
 }

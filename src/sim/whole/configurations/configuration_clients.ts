@@ -2,6 +2,7 @@
  * Clients that deploy, edit, roll back and follow two nested configurations, beside traffic that the store must not keep.
  * They join the other clients of a cluster, and so meet all its faults.
  */
+import type { ApplyResult } from "../../../client/apply/from_object.ts";
 import { asProaError, type ProaError } from "../../../lib/errors.ts";
 import type { Random } from "../../../lib/random.ts";
 import { featureLevels } from "../../../wire/mod.ts";
@@ -15,7 +16,7 @@ import { makeCall } from "../clients/caller.ts";
 import { Follower } from "../clients/follower.ts";
 import { Session } from "../clients/session.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
-import { applyCall, configurationCalls, etcdConfigurationCalls, listCall, rollbackCall } from "./calls.ts";
+import { applyCall, configurationCalls, etcdConfigurationCalls, listCall, rollbackCall, undoCall } from "./calls.ts";
 import { outerPrefix, prefixes } from "./documents.ts";
 import { documentCall, polledView, typedView } from "./readers.ts";
 
@@ -39,7 +40,11 @@ export class ConfigurationClients {
     const { apply, rollback, list, put, delete: remove, "typed read": read } = configurationCalls;
     const pauseMs = pick(random, [60, 150, 300]);
     this.keepCalling("pipeline", [apply, apply, apply, rollback], pauseMs);
-    if (happens(random, 0.4)) this.keepCalling("second pipeline", [apply, rollback], 2 * pauseMs);
+    if (happens(random, 0.3)) this.keepCalling("second pipeline", [apply, rollback], 2 * pauseMs);
+    if (happens(random, 0.4)) {
+      const session = this.newSession("pipeline that undoes");
+      this.repeat(session, 2 * pauseMs, () => applyAndUndo(session));
+    }
     this.keepCalling("editor", [put, put, put, remove], 2 * pauseMs);
     this.keepCalling("etcd editor", Object.values(etcdConfigurationCalls), 3 * pauseMs);
     this.keepCalling(
@@ -119,6 +124,14 @@ export class ConfigurationClients {
     const user = this.cluster.plan.faults.has("rules") ? "root" : null;
     return new Session(this.cluster, name, { user, space: this.space, timeoutMs: 2000, usesToken });
   }
+}
+
+async function applyAndUndo(session: Session): Promise<ProaError | null> {
+  const prefix = pick(session.random, prefixes);
+  const results: ApplyResult[] = [];
+  const error = await makeCall(session, (draw) => applyCall(draw, prefix, (result) => results.push(result)));
+  const applied = results.find(({ added, changed, deleted }) => added.length + changed.length + deleted.length > 0);
+  return applied === undefined ? error : makeCall(session, (draw) => undoCall(draw, prefix, applied));
 }
 
 const limitDeployments: CallDraw = (draw) => {
