@@ -5,7 +5,7 @@ import { isError } from "../../lib/system_errors.ts";
 import type { ReadOptions } from "../calls.ts";
 import type { MirrorDependencies } from "../watch/mirror.ts";
 import { stoppable, withDeferredError } from "../watch/stoppable.ts";
-import { followTypedKeys, readTypedKeys, type TypedStore } from "../watch/typed_keys.ts";
+import { type FollowedState, followTypedKeys, readTypedKeys, type TypedStore } from "../watch/typed_keys.ts";
 import { type Schema, type SchemaResult, ValidationError } from "./codec.ts";
 import { Declared } from "./object/declared_types.ts";
 import { Input } from "./object/input.ts";
@@ -62,7 +62,7 @@ export class ObjectView<Output> {
     for await (const state of followTypedKeys(this.client, this.prefix, { signal })) {
       let value: Output;
       try {
-        if (state.changed?.every((item) => input?.update(item)) !== true) input = null;
+        input = updated(input, state.changed);
         input ??= new Input(state, Declared.by(this.schema));
         value = await unlessAborted(this.validated(input), signal);
       } catch (error) {
@@ -87,4 +87,9 @@ export class ObjectView<Output> {
     if (result.issues === undefined) return result.value;
     throw errorOf(result.issues, this.prefix, input);
   }
+}
+
+/** Null if the input must be built again. */
+function updated(input: Input | null, changed: FollowedState["changed"]): Input | null {
+  return changed !== null && input?.update(changed) === true ? input : null;
 }

@@ -33,8 +33,14 @@ export interface TypedState extends TypedKeys {
 
 /** A state of {@link followTypedKeys}. It has no locks and no keys with a lease. */
 export interface FollowedState extends TypedState {
-  /** The keys with new values, if the previous state had the same keys and types; otherwise null. */
-  readonly changed: readonly KeyValue[] | null;
+  /** The keys that differ from the previous state, if that had the same types; otherwise null. */
+  readonly changed: readonly ChangedKey[] | null;
+}
+
+export interface ChangedKey {
+  readonly key: Uint8Array;
+  /** Null if the key was deleted. */
+  readonly value: Uint8Array | null;
 }
 
 type Types = TypedKeys["types"];
@@ -109,7 +115,7 @@ class Copy implements FollowedState {
   /** 0 before the first state. */
   revision = 0;
   types: Types = new Map<string, KeyType>();
-  changed: KeyValue[] | null = null;
+  changed: ChangedKey[] | null = null;
   private readonly byKey = new Map<string, KeyValue>();
 
   constructor(readonly prefix: Uint8Array) {}
@@ -129,19 +135,19 @@ class Copy implements FollowedState {
 
   /** Returns whether the state differs. A null write is a delete, and null `types` are unchanged. */
   advance(revision: number, writes: ReadonlyMap<string, KeyValue | null>, types: Types | null): boolean {
-    const changed: KeyValue[] = [];
-    let hasNewShape = this.revision === 0 || (types !== null && !haveSameTypes(types, this.types));
+    const changed: ChangedKey[] = [];
+    const hasNewTypes = this.revision === 0 || (types !== null && !haveSameTypes(types, this.types));
     for (const [key, item] of writes) {
       const old = this.byKey.get(key);
-      if ((item === null) !== (old === undefined)) hasNewShape = true;
-      else if (item !== null && old !== undefined && compareBytes(item.value, old.value) !== 0) changed.push(item);
+      if (item === null && old !== undefined) changed.push({ key: old.key, value: null });
+      else if (item !== null && (old === undefined || compareBytes(item.value, old.value) !== 0)) changed.push(item);
       if (item === null) this.byKey.delete(key);
       else this.byKey.set(key, item);
     }
     this.revision = revision;
     this.types = types ?? this.types;
-    this.changed = hasNewShape ? null : changed;
-    return hasNewShape || changed.length > 0;
+    this.changed = hasNewTypes ? null : changed;
+    return hasNewTypes || changed.length > 0;
   }
 }
 

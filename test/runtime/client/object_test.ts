@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { z } from "zod";
 import { readToml } from "../../../cli/import/toml_pairs.ts";
 import { type Schema, ValidationError } from "../../../src/connect.ts";
+import { seededRandom } from "../../../src/lib/random.ts";
 import { keyText } from "../../../src/wire/mod.ts";
 import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { rejection } from "../../helpers/errors.ts";
@@ -413,6 +414,38 @@ test("after each put, follow gives what get gives, although the schema changes i
     }
     await states.return();
   }));
+
+for (const seed of [1, 2, 3, 4])
+  test(`after random puts and deletes, follow gives what get gives, in the same order, seed ${seed}`, () =>
+    withClient(async (client) => {
+      const random = seededRandom(seed);
+      const pick = (items) => items[random.integer(0, items.length - 1)];
+      const leaves = { b: 1, d: "x", "m/n": 2, none: null, c: { hidden: null } };
+      await client.apply("app/", {
+        ...leaves,
+        f: { ...leaves, "f-": {} },
+        "f-g": leaves,
+        "r/s": leaves,
+        g: { b: 1 },
+        u: { v: 1 },
+      });
+      const union = z.union([z.looseObject({ v: z.literal(1), a: text }), z.looseObject({ a: number })]);
+      const inner = z.looseObject({ u: union, f: all(number) })["~standard"];
+      const config = client.prefix("app/").object({ "~standard": { ...inner, validate: (value) => ({ value }) } });
+      const states = config.follow();
+      await states.next();
+      await client.delete("app/g/b");
+      expect((await states.next()).value.g).toBeUndefined();
+      for (let step = 0; step < 120; step++) {
+        const folder = pick(["", "f/", "f/", "f-g/", "r/s/", "u/", "f/f-/", "new/"]);
+        const key = `app/${folder}${pick(["a", "b", "c", "d", "e", "f.", "v", "m/n", "none", "é", "__proto__"])}`;
+        const isDelete = random.next() < 0.4 && (await client.get(key)) !== null;
+        await (isDelete ? client.delete(key) : client.put(key, String(step + 3)));
+        const { value: followed } = await states.next();
+        expect([key, JSON.stringify(followed)]).toEqual([key, JSON.stringify(await config.get())]);
+      }
+      await states.return();
+    }));
 
 test("follow outlasts an outage between a change and the read of its types, and ends when the client is closed", () =>
   inVirtualTime({ nodes: 1 }, async ({ client, cluster, world }) => {

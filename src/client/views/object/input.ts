@@ -1,10 +1,10 @@
-/** The object that a schema validates: the document of a prefix, as plain values. A new value of a key updates it in place. */
+/** The object that a schema validates: the document of a prefix, as plain values. Most puts and deletes update it in place. */
 import { DocumentError, documentOf, type Leaf, leafOf, type Mapping } from "../../../lib/document.ts";
 import { utf8Text } from "../../../lib/key_text.ts";
 import { numberOf } from "../../../lib/value_types.ts";
 import { keyText } from "../../../wire/mod.ts";
 import type { KeyValue } from "../../keys/key_value.ts";
-import type { TypedState } from "../../watch/typed_keys.ts";
+import type { ChangedKey, TypedState } from "../../watch/typed_keys.ts";
 import { ValidationError } from "../codec.ts";
 import type { Declared } from "./declared_types.ts";
 import { dividerFor } from "./names.ts";
@@ -12,6 +12,16 @@ import { valueFor } from "./values.ts";
 
 type Plain = Record<string, unknown>;
 
+/** A mapping of the document, with its object. The values of the `selectors` have chosen the branch of a union. */
+interface Folder {
+  readonly mapping: Mapping;
+  readonly object: Plain;
+  readonly declared: Declared;
+  readonly selectors: ReadonlySet<string>;
+}
+
+/** Each new key moves the members after it, so more of them are cheaper to add by building the whole object again. */
+const addedKeysMax = 16;
 /** V8 holds a larger object as a hash table, which it spreads several times slower than it fills one. */
 const spreadMembersMax = 16;
 
@@ -19,8 +29,13 @@ export class Input {
   readonly document: Mapping;
   /** Never handed out, because a schema or its caller may change what it gets. */
   readonly value: Plain;
-  /** Where each key is, unless its value selects the branch of a union. */
-  private readonly places = new Map<string, { mapping: Mapping; object: Plain; name: string; declared: Declared }>();
+  private readonly places = new Map<string, { readonly folder: Folder; readonly name: string }>();
+  /** The folders whose names are recorded, by the start of their keys. Null if two folders have that start. */
+  private readonly folders = new Map<string, Folder | null>();
+  /** The keys that an update has added. */
+  private readonly added = new Set<string>();
+  /** Whether the existence of one key can decide the name or the value of another. */
+  private readonly isInferred: boolean;
 
   /** Throws a {@link ValidationError} if the keys form no document. */
   constructor(
@@ -35,34 +50,85 @@ export class Input {
       throw error instanceof DocumentError ? new ValidationError(error.key, error.problem) : error;
     }
     this.value = this.objectOf(this.document, declared);
+    this.isInferred = stored !== undefined || state.types.size === 0;
   }
 
   copy(): unknown {
     return copyOf(this.value);
   }
 
-  /** Takes a new value of a key. Returns false if it may change other parts of the object, which is then outdated. */
-  update({ key, value }: KeyValue): boolean {
-    const place = this.places.get(utf8Text(key) ?? "");
-    const old = place?.mapping.get(place.name);
-    if (place === undefined || old === undefined || old instanceof Map) return false;
-    const leaf = leafOf(old.key, value, this.state.types.get(keyText(key)));
-    if (old.key.endsWith("/") || place.name === "" || openingOf(leaf) !== openingOf(old)) return false;
-    place.mapping.set(place.name, leaf);
-    place.object[place.name] = valueFor(leaf, place.declared);
+  /** Returns false if the changes may affect other parts of the object, which is then outdated. */
+  update(changes: readonly ChangedKey[]): boolean {
+    let addedCount = 0;
+    return changes.every(({ key: bytes, value }) => {
+      const key = utf8Text(bytes);
+      const record = this.state.types.get(keyText(bytes));
+      if (key === null || key.endsWith("/")) return false;
+      // Any other key may hide a null.
+      const isRemovable = record === undefined ? this.added.has(key) : record.type !== "null";
+      if (value === null) return !this.isInferred && isRemovable && this.remove(key);
+      const leaf = leafOf(key, value, record);
+      if (this.places.has(key)) return this.replace(leaf);
+      return !this.isInferred && ++addedCount <= addedKeysMax && (record?.slashes.length ?? 0) === 0 && this.add(leaf);
+    });
+  }
+
+  private replace(leaf: Leaf): boolean {
+    const { folder, name = "" } = this.places.get(leaf.key) ?? {};
+    const old = folder?.mapping.get(name);
+    if (folder === undefined || old === undefined || old instanceof Map) return false;
+    if (folder.selectors.has(name) || openingOf(leaf) !== openingOf(old)) return false;
+    this.set(folder, name, leaf);
     return true;
+  }
+
+  private remove(key: string): boolean {
+    const { folder, name = "" } = this.places.get(key) ?? {};
+    if (folder === undefined || folder.selectors.has(name) || folder.mapping.size === 1) return false;
+    this.places.delete(key);
+    this.added.delete(key);
+    return folder.mapping.delete(name) && Reflect.deleteProperty(folder.object, name);
+  }
+
+  /** Keeps the members in the order of their keys. */
+  private add(leaf: Leaf): boolean {
+    const start = leaf.key.lastIndexOf("/") + 1;
+    const [folder, name] = [this.folders.get(leaf.key.slice(0, start)), leaf.key.slice(start)];
+    if (!folder || folder.selectors.has(name) || name in folder.object || openingOf(leaf) !== undefined) return false;
+    const { mapping, object } = folder;
+    const later = [...mapping].filter(([other, member]) => (member instanceof Map ? `${other}/` : other) > name);
+    this.set(folder, name, leaf);
+    this.added.add(leaf.key);
+    for (const [other, member] of later) {
+      const value = object[other];
+      mapping.delete(other);
+      mapping.set(other, member);
+      Reflect.deleteProperty(object, other);
+      Object.defineProperty(object, other, { value, enumerable: true, writable: true, configurable: true });
+    }
+    return true;
+  }
+
+  private set(folder: Folder, name: string, leaf: Leaf): void {
+    this.places.set(leaf.key, { folder, name });
+    folder.mapping.set(name, leaf);
+    folder.object[name] = valueFor(leaf, folder.declared.member(name));
   }
 
   private objectOf(mapping: Mapping, union: Declared): Plain {
     const selectors = new Set<string>();
     const declared = union.narrowed((name, constant) => (selectors.add(name), mayEqual(mapping.get(name), constant)));
     const object: Plain = mapping.has("__proto__") ? { ["__proto__"]: null } : {}; // else an assignment sets the prototype
+    const folder = { mapping, object, declared, selectors };
+    let start: string | undefined;
     for (const [name, member] of mapping) {
-      const own = declared.member(name);
-      object[name] = member instanceof Map ? this.objectOf(member, own) : valueFor(member, own);
-      if (!(member instanceof Map || selectors.has(name)))
-        this.places.set(member.key, { mapping, object, name, declared: own });
+      if (member instanceof Map) object[name] = this.objectOf(member, declared.member(name));
+      else {
+        this.set(folder, name, member);
+        if (member.type !== "text" && member.type !== "bytes") start ??= member.key.slice(0, -name.length || undefined);
+      }
     }
+    if (start !== undefined) this.folders.set(start, this.folders.has(start) ? null : folder);
     if (this.state.types.size === 0) addNulls(object, declared);
     return object;
   }
