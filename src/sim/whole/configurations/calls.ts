@@ -60,7 +60,7 @@ export function applyCall(
     input: { prefix, document: canonical(document), message },
     async send(client, { signal }) {
       const result = await client.apply(prefix, document, { signal, message, failOnHotfix: false, allowShrink: true });
-      if (result.ok) onApplied(result);
+      onApplied(result);
       return result;
     },
     needs: rootOnly,
