@@ -110,11 +110,15 @@ export const configurationMutants: readonly Mutant[] = [
     find: "ignoreBOM: true",
     replace: "ignoreBOM: false",
   }),
-  calm("type guard: it refuses the puts of etcd", {
-    file: guard,
-    find: "request.isFromEtcd === true || ",
-    replace: "",
-  }),
+  // Only a run without harmful faults requires a put to succeed.
+  {
+    ...wholeMutant("type guard: it refuses the puts of etcd", {
+      file: guard,
+      find: "request.isFromEtcd === true || ",
+      replace: "",
+    }),
+    faults: ["backup-target"],
+  },
   calm("type guard: it ignores transactions", {
     file: guard,
     find: "misfitOfBranch(txn.then, index, find) ?? ",

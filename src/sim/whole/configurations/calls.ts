@@ -7,7 +7,6 @@ import { matches, oneOf } from "../../checks/matches.ts";
 import { unreadable } from "../../model/reference_history.ts";
 import { deploymentsOf, numbered, overlapping } from "../../model/reference_past.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
-import { check } from "../../run/violation.ts";
 import { isIn, noLease, spanOfPrefix } from "../../workload/operations.ts";
 import type { Deployment } from "../../workload/queries.ts";
 import { rootOnly } from "../checks/access.ts";
@@ -278,18 +277,8 @@ export const etcdConfigurationCalls: Readonly<Record<string, CallDraw>> = {
   put(draw) {
     const key = draw.of(documentKeys);
     const { text, stored } = drawText(draw);
-    const call = etcdCall(draw, "KV/Put", { key: keyBytes(key), value: keyBytes(text) });
-    const checkError = (error: unknown): never => {
-      check(
-        !String(error).includes("apply has recorded"),
-        "U33",
-        () => `the etcd API has refused a put: ${String(error)}`,
-      );
-      throw error;
-    };
     return {
-      ...call,
-      send: () => call.send().catch(checkError),
+      ...etcdCall(draw, "KV/Put", { key: keyBytes(key), value: keyBytes(text) }),
       needs: rootOnly,
       expect: (store) => ({
         header: { revision: store.execute({ kind: "put", key, ...stored, ifRevision: null, ...noLease }).revision },
