@@ -117,8 +117,15 @@ export function leafOf(key: string, bytes: Uint8Array, record = noRecord): Leaf 
   return { key, type, text, bytes, numbers };
 }
 
-/** The value of a leaf. `number` converts the exact spelling of each number, also inside a list. */
-export function leafValue({ type, text, bytes, numbers }: Leaf, number: (spelling: string) => unknown): unknown {
+/**
+ * The value of a leaf. `number` converts the exact spelling of each number, also inside a list. `untyped` converts an item of a
+ * list that has no type, such as `0644`.
+ */
+export function leafValue(
+  { type, text, bytes, numbers }: Leaf,
+  number: (spelling: string) => unknown,
+  untyped = (spelling: string): unknown => spelling,
+): unknown {
   switch (type) {
     case "text":
     case "string":
@@ -136,7 +143,9 @@ export function leafValue({ type, text, bytes, numbers }: Leaf, number: (spellin
     case "mapping":
       return JSON.parse(taggedJson(text, numbers), (_, value: unknown) => {
         if (typeof value !== "string") return value;
-        return value.startsWith("n") ? number(value.slice(1)) : value.slice(1);
+        const spelling = value.slice(1);
+        if (!value.startsWith("n")) return spelling;
+        return numberOf(spelling) === null ? untyped(spelling) : number(spelling);
       });
   }
 }
@@ -154,7 +163,7 @@ function taggedJson(json: string, numbers: readonly number[]): string {
     end = colon.lastIndex = token.lastIndex;
     const inner = isString ? json.slice(found.index + 1, end - 1) : found[0];
     if (colon.test(json)) tagged += `"${inner}"`;
-    else tagged += `"${!isString || (listed.has(strings++) && numberOf(inner) !== null) ? "n" : "s"}${inner}"`;
+    else tagged += `"${!isString || listed.has(strings++) ? "n" : "s"}${inner}"`;
   }
   return tagged + json.slice(end);
 }

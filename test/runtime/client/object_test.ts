@@ -88,6 +88,15 @@ test("a declared number, bigint or date decides what the file leaves open", () =
     expect(await get(client, schema)).toEqual({ rounded: Number("1234567890123456789"), small: [1n], ...dates });
   }));
 
+test("a required mapping outlasts the delete of its last key", () =>
+  withClient(async (client) => {
+    await applyFile(client, "{é: {flags: {beta: true}}, hosts: {a: {port: 1}, b: {port: 2}}}");
+    for (const name of ["é/flags/beta", "hosts/a/port"]) await client.delete(`app/${name}`);
+    const schema = z.object({ é: z.object({ flags: all(z.boolean()) }), hosts: all(z.object({ port: number })) });
+    expect(await get(client, schema)).toEqual({ é: { flags: {} }, hosts: { b: { port: 2 } } });
+    expect(await rejection(get(client, z.object({ never: all(text) })))).toBeInstanceOf(ValidationError);
+  }));
+
 const route = z.object({ host: text, port: number });
 const limit = z.object({ limit: number.default(100) });
 const flag = z.preprocess((value) => value === "true", z.boolean());
@@ -108,6 +117,18 @@ const texts: readonly (readonly [string, Record<string, string>, Schema, unknown
       h: number.meta({ id: "a/b" }).catch(0),
     }),
     { a: 8, b: true, c: [31, 2], d: { limit: 2 }, e: null, f: BigInt(long), g: 4, h: 4 },
+  ],
+  [
+    "0 and 1 are booleans where only a boolean is declared",
+    { a: "0", b: "0\n", c: "1", d: "0", e: "2" },
+    z.object({
+      a: z.coerce.boolean(),
+      b: z.boolean().catch(true),
+      c: z.boolean(),
+      d: z.boolean().or(number),
+      e: z.boolean().catch(false),
+    }),
+    { a: false, b: false, c: true, d: 0, e: false },
   ],
   [
     "text stays text where a string may be valid",

@@ -13,6 +13,7 @@ export class Declared {
   /** Whether an object has entries with any names. */
   readonly isRecord: boolean;
   private readonly named: ReadonlySet<string>;
+  private requiredNames: readonly string[] | undefined;
   private readonly isTuple: boolean;
   private readonly derived = new Map<string, Declared>();
 
@@ -48,8 +49,9 @@ export class Declared {
 
   /** The members that every branch of an object requires. */
   required(): readonly string[] {
-    const objects = this.branches.filter((branch) => typesOf(branch)?.includes("object"));
-    return this.names.filter((name) => objects.every((branch) => listOf(branch["required"]).includes(name)));
+    const isRequired = (name: string): boolean =>
+      this.branches.every((one) => !typesOf(one)?.includes("object") || listOf(one["required"]).includes(name));
+    return (this.requiredNames ??= this.names.filter(isRequired));
   }
 
   /** Whether an object accepts members that it does not name. */

@@ -49,7 +49,7 @@ export class Input {
     } catch (error) {
       throw error instanceof DocumentError ? new ValidationError(error.key, error.problem) : error;
     }
-    this.value = this.objectOf(this.document, declared);
+    this.value = this.objectOf(this.document, declared, () => keyText(state.prefix));
     this.isInferred = stored !== undefined || state.types.size === 0;
   }
 
@@ -115,14 +115,16 @@ export class Input {
     folder.object[name] = valueFor(leaf, folder.declared.member(name));
   }
 
-  private objectOf(mapping: Mapping, union: Declared): Plain {
+  /** `path` gives the start of the keys of the mapping, as `keyText`. */
+  private objectOf(mapping: Mapping, union: Declared, path: () => string): Plain {
     const selectors = new Set<string>();
     const declared = union.narrowed((name, constant) => (selectors.add(name), mayEqual(mapping.get(name), constant)));
     const object: Plain = mapping.has("__proto__") ? { ["__proto__"]: null } : {}; // else an assignment sets the prototype
     const folder = { mapping, object, declared, selectors };
     let start: string | undefined;
     for (const [name, member] of mapping) {
-      if (member instanceof Map) object[name] = this.objectOf(member, declared.member(name));
+      if (member instanceof Map)
+        object[name] = this.objectOf(member, declared.member(name), () => pathTo(path(), name));
       else {
         this.set(folder, name, member);
         if (member.type !== "text" && member.type !== "bytes") start ??= member.key.slice(0, -name.length || undefined);
@@ -130,9 +132,22 @@ export class Input {
     }
     if (start !== undefined) this.folders.set(start, this.folders.has(start) ? null : folder);
     if (this.state.types.size === 0) addNulls(object, declared);
+    else this.addEmptied(object, declared, path);
     return object;
   }
+
+  /** A required mapping stays when its last key is deleted by hand. The records of its keys show that it was applied. */
+  private addEmptied(object: Plain, declared: Declared, path: () => string): void {
+    for (const name of declared.required()) {
+      if (name in object || !declared.member(name).has("object")) continue;
+      const start = pathTo(path(), name);
+      if (this.state.types.keys().some((key) => key.startsWith(start)))
+        object[name] = this.objectOf(new Map(), declared.member(name), () => start);
+    }
+  }
 }
+
+const pathTo = (path: string, name: string): string => `${path}${keyText(Buffer.from(name))}/`;
 
 /** An apply that records no types stores nothing for a null. So a required member without a key is null, if that is declared. */
 function addNulls(object: Plain, declared: Declared, depth = 0): void {

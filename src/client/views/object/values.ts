@@ -9,9 +9,18 @@ class Spelling {
   constructor(readonly text: string) {}
 }
 
+/** An item of a typed list that has no type itself. */
+class Untyped {
+  constructor(readonly text: string) {}
+}
+
 export function valueFor(leaf: Leaf, declared: Declared): unknown {
   return converted(
-    leafValue(leaf, (text) => new Spelling(text)),
+    leafValue(
+      leaf,
+      (text) => new Spelling(text),
+      (text) => new Untyped(text),
+    ),
     declared,
     leaf.type === "text",
   );
@@ -19,6 +28,7 @@ export function valueFor(leaf: Leaf, declared: Declared): unknown {
 
 function converted(value: unknown, declared: Declared, isUntyped: boolean): unknown {
   if (value instanceof Spelling) return numberFor(value.text, declared);
+  if (value instanceof Untyped) return converted(value.text, declared, true);
   if (typeof value === "string") {
     if ((!isUntyped && !declared.has("date")) || declared.mayAccept(value)) return value;
     const other =
@@ -38,7 +48,8 @@ function fromText(text: string, declared: Declared): unknown {
   const decimal = text.trim().replace(/^([+-]?)0+(?=\d)/, "$1");
   if (numberOf(decimal) !== null) {
     const number = declared.has("number") || declared.has("bigint") ? numberFor(decimal, declared) : undefined;
-    return declared.has(typeof number) && number !== undefined ? number : undefined;
+    if (declared.has(typeof number) && number !== undefined) return number;
+    return declared.has("boolean") && /^[01]$/.test(text.trim()) ? decimal === "1" : undefined;
   }
   if (text === "null") return declared.has("null") ? null : undefined;
   if (!/^\s*[[{]/.test(text)) return declared.has("boolean") ? typedValue(keyTypeOf("boolean"), text) : undefined;
