@@ -194,7 +194,7 @@ function expectApply(store: ReferenceStore, next: ReferenceStore, apply: Apply):
   const endsWithPlan = result?.revision === store.revision;
   const { states } = draw;
   const hotfixesOf = ({ key, fate }: PlannedKey): readonly (Change | null)[] => {
-    if (fate === "retyped") return [rollbackOf(store, key)];
+    if (fate === "retyped") return (endsWithPlan ? states : [store]).map((state) => rollbackOf(state, key));
     if (endsWithPlan) return possibleHotfixes(key, { first: store, last: draw.reference.store, states });
     // The transaction proves that a stored key has not changed. A missing key can have come and gone.
     return possibleHotfixes(key, { first: fate === "added" ? draw.store : store, last: store, states });
