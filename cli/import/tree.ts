@@ -3,7 +3,7 @@ import { Budget } from "./expanded_size.ts";
 import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
 import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { type Entry, type Members, type Nesting, visitLeaves } from "../../src/lib/flatten.ts";
-import { type KeyType, keyTypeOf, typedValue, type ValueType } from "../../src/lib/value_types.ts";
+import { type KeyType, keyTypeOf, numberOf, typedValue, type ValueType } from "../../src/lib/value_types.ts";
 
 /** The deepest nesting that is imported or exported. */
 export const depthMax = 100;
@@ -12,7 +12,7 @@ export const depthMax = 100;
 export class Literal {
   constructor(
     readonly text: string,
-    /** A number or boolean is its own type. A date, or a number on which dialects disagree, is `text`. */
+    /** A date is `text`. */
     readonly type: "number" | "boolean" | "text",
   ) {}
 }
@@ -81,7 +81,8 @@ export function flatten(
 
 function typeOf(value: unknown): ValueType {
   if (value === null || value === blank) return "null";
-  if (value instanceof Literal) return value.type;
+  // Dialects disagree about a number such as 0644.
+  if (value instanceof Literal) return value.type === "number" && numberOf(value.text) === null ? "text" : value.type;
   if (value instanceof Uint8Array) return "bytes";
   if (typeof value === "object") return Array.isArray(value) ? "list" : "mapping";
   return typeof value === "boolean" ? "boolean" : "string";

@@ -19,7 +19,6 @@ import { badLine, QuotingError, shortList } from "./pair.ts";
 import { badDocument, blank, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
 import { checkYamlSize } from "./yaml_size.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
-import { numberOf } from "../../src/lib/value_types.ts";
 
 /** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. `wanted` is the value of --document. Throws USAGE. */
 export function readYaml(text: string, unwraps: boolean, wanted?: string, budget = new Budget()): FlatDocument {
@@ -191,8 +190,8 @@ function keepLiterals(document: Document, lineAt: (offset?: number) => number): 
       const { value, source = "" } = scalar;
       if (position === "key" && typeof value !== "symbol") scalar.value = source;
       else if (typeof value === "boolean") scalar.value = new Literal(source, "boolean");
-      else if (typeof value === "number" && numberOf(source) !== null) scalar.value = new Literal(source, "number");
-      else if (typeof value === "number" || value instanceof Date) scalar.value = new Literal(source, "text");
+      else if (typeof value === "number") scalar.value = new Literal(source, "number");
+      else if (value instanceof Date) scalar.value = new Literal(source, "text");
       else if (value === null && source === "" && scalar.tag === undefined) scalar.value = blank;
     },
   });

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readInputs } from "../../cli/commands/kv/apply_input.ts";
 import { ValueSpool } from "../../cli/commands/kv/value_spool.ts";
+import { readYaml } from "../../cli/import/yaml_pairs.ts";
 import { documentOf, type Mapping } from "../../src/lib/document.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
@@ -107,4 +108,10 @@ test("generated layers give their merged document", async () => {
     const inputs = mappings.map((mapping) => [random.next() < 0.5 ? "json" : "yaml", JSON.stringify(mapping)] as const);
     expect([seed, await documentFrom(...inputs)]).toEqual([seed, mappings.reduce(merge)]);
   }
+});
+
+test("a number with a leading zero in a list keeps its text, and is listed as a number", () => {
+  const [{ command }] = readYaml('v: [{mode: 0644}, "0644", 0x1F, !!timestamp 2024-01-02]', true).pairs;
+  expect(Buffer.from(command.value).toString()).toBe('[{"mode":"0644"},"0644","0x1F","2024-01-02"]');
+  expect(command.type?.numbers).toEqual([0, 2]);
 });
