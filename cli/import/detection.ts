@@ -13,21 +13,28 @@ const formatsByFileName: readonly (readonly [RegExp, NamedFormat])[] = [
   [/\.csv$/i, "csv"],
   [/\.tsv$/i, "tsv"],
   [/(?:\.(?:ini|cnf|editorconfig)|gitconfig|setup\.cfg)$/i, "ini"],
-  [/\.env(?:rc|\.[\w.-]+)?$/i, "env"],
+  [/\.env(?:rc)?$/i, "env"],
 ];
 
 const sectionHeader = /^\s*\[(?!\[?\s*(?:["{\]]|\/[/*])|\[\[).+\]\s*(?:[;#].*)?$/;
 const closedValue = /^[^=]*=\s*(?:$|[^\s"'`]|"(?:[^"\\]|\\.)*"|'[^']*')/;
 
-/** The format that a file name implies. */
+/** `file` up to its last extension that names a format, as `app.ini` for `app.ini.example`; otherwise the whole name. */
+export function withoutSuffixes(file: string): string {
+  for (let name = file; /\.[^./\\]*$/.test(name); name = name.slice(0, name.lastIndexOf(".")))
+    if (formatsByFileName.some(([pattern]) => pattern.test(name))) return name;
+  return file;
+}
+
+/** The format that the end of a file name implies. */
 export function formatOfFileName(file: string): NamedFormat | null {
-  return formatsByFileName.find(([name]) => name.test(file))?.[1] ?? null;
+  return formatsByFileName.find(([name]) => name.test(file))?.[1] ?? (/\.env\.[\w.-]+$/i.test(file) ? "env" : null);
 }
 
 /** Whether the file may have `format`: its name implies no other kind of format. */
 export function fitsFileName(format: ImportFormat, file: string): boolean {
   const kindOf = (form: NamedFormat): string => (isJsonFormat(form) ? "json" : form.replace("tsv", "csv"));
-  return kindOf(format) === kindOf(formatOfFileName(file) ?? format);
+  return kindOf(format) === kindOf(formatOfFileName(withoutSuffixes(file)) ?? format);
 }
 
 export function isJsonFormat(form: NamedFormat): form is JsonFormat | "jsonl" {

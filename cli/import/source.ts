@@ -1,6 +1,6 @@
 /** Opens the input of an import. --from or the file name decides the format, and the first lines only if neither does. */
 import type { ImportFormat, Source } from "./formats.ts";
-import { formatOfFileName, isIniOrToml, isJson, isJsonFormat } from "./detection.ts";
+import { formatOfFileName, isIniOrToml, isJson, isJsonFormat, withoutSuffixes } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import { JsonSource } from "./json_pairs.ts";
 import { LeaseMarks } from "./lease_marks.ts";
@@ -41,9 +41,10 @@ const yamlOrProperties = /^[\w-]+\.[\w.-]+: +[^\s"'#][^#]*?(?: #\S|\\)/;
 export async function sourceOf(
   chunks: Chunks,
   explicitFormat: ImportFormat | null,
-  options: SourceOptions = {},
+  given: SourceOptions = {},
 ): Promise<Source> {
-  const { file = "-", flatten = false } = options;
+  const options = { ...given, file: withoutSuffixes(given.file ?? "-") };
+  const { file, flatten = false } = options;
   const { head, all } = await peekHead(chunks);
   const text = new TextDecoder().decode(head);
   if (options.ifEmpty !== undefined && head.length < headBytes && text.trim() === "") throw options.ifEmpty;

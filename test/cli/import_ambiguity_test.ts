@@ -121,3 +121,16 @@ test("the signature of a binary format only explains bytes that are no text", ()
       expect(await read(text)).toBe(text);
     for (const dump of ["REDIS0011\xfa", "REDIS0011\0"]) await expect(read(dump)).rejects.toThrow("a Redis dump");
   }));
+
+test("the last extension that names a format decides", async () => {
+  for (const [file, content, ...result] of [
+    ["app.ini.example", "[db]\ntls=true", "ini", "db/tls=true"],
+    ["php.ini.dist", "e=a\ne=b", "ini", 'e=["a","b"]'],
+    ["app.toml.dist", "a.b=4", "toml", "a/b=4"],
+    ["app.properties.txt", "color: red #1", "properties", "color=red #1"],
+    [".env.yaml.j2", "a: 1", "yaml", "a=1"],
+    ["a.yaml.env.local", "a=x # c", "env", "a=x"],
+    ["a.yaml.d/settings", "a=1", "env", "a=1"],
+  ])
+    expect(await importedFrom(content, null, { file })).toEqual(result);
+});
