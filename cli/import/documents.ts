@@ -22,6 +22,8 @@ export interface DocumentOptions {
   readonly flatten?: boolean;
   /** The number or name of one document in a YAML stream, or the number of one Spring profile. */
   readonly document?: string | undefined;
+  /** Whether the types of the values are stored, so that a doubt about a type is a doubt about the format. */
+  readonly recordsTypes?: boolean;
   /** Shared by the layers of an apply. */
   readonly budget?: Budget | undefined;
 }
@@ -44,7 +46,7 @@ export async function documentSource(
   const notes = decoded.ok ? [] : ["the file is not UTF-8, so it was read as ISO-8859-1, as in Java"];
   // A concatenated file may have a byte-order mark.
   const text = withLineFeeds(decoded.ok ? decoded.text : bytes.toString("latin1")).replaceAll("\n\uFEFF", "\n");
-  const form = from === "sections" ? await formatOfSections(text, options.file) : from;
+  const form = from === "sections" ? await formatOfSections(text, options) : from;
   const { pairs, ...document } = await readText(text, form, { ...options, budget });
   return { ...document, form, titleLines: 0, notes, pairs: () => [pairs] };
 }
@@ -52,8 +54,8 @@ export async function documentSource(
 /** An array of tables, an inline table, or a string or array of several lines. */
 const onlyToml = /^[ \t]*\[\[|^[\w \t."-]+=[ \t]*(?:"""|'''|\[[^\]\n]*$|(?:\[ *)?\{ *[\w.-]+ *=)/m;
 
-/** Many INI files are valid TOML with other values. Throws USAGE for those. */
-async function formatOfSections(text: string, file = "-"): Promise<"toml" | "ini"> {
+/** Many INI files are valid TOML with other values or types. Throws USAGE for those. */
+async function formatOfSections(text: string, { file, recordsTypes }: DocumentOptions): Promise<"toml" | "ini"> {
   if (onlyToml.test(text)) return "toml";
   const [{ readToml }, { readIni }] = await Promise.all([import("./toml_pairs.ts"), import("./ini_pairs.ts")]);
   const toml = await runInterruptibly(() => unlessFailed(() => readToml(text)));
@@ -64,9 +66,13 @@ async function formatOfSections(text: string, file = "-"): Promise<"toml" | "ini
       keyText(value).replace(/^\[.*/s, (list) => list.replace(/\s|,\s*(?=\])/g, "").replaceAll("'", '"')),
     ]);
   const ini = new Set(unlessFailed(() => readIni(text, file))?.pairs.map(textOf));
-  if (toml.pairs.every((pair) => ini.has(textOf(pair)))) return "toml";
-  throw badDocument("its format is ambiguous, and INI and TOML give different values").with({
-    hint: "add --from ini to keep names and values as written, or --from toml to nest dotted names and convert numbers, dates and escapes",
+  const isText = ({ command: { type } }: Pair): boolean => type?.type === "string" || type?.type === "text";
+  if (toml.pairs.every((pair) => ini.has(textOf(pair)))) {
+    if (recordsTypes !== true) return "toml";
+    if (toml.pairs.every(isText)) return "ini"; // records no type that the input may lack
+  }
+  throw badDocument("its format is ambiguous, and INI and TOML give different values or types").with({
+    hint: "add --from ini to keep names and values as text, or --from toml to nest dotted names and read numbers, booleans, lists and escapes",
   });
 }
 

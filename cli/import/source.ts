@@ -37,6 +37,9 @@ const yamlStart = /^\s*(?:---|%YAML|\{|(?:[\p{L}\d_./$-]+|"[^"]*"|'[^']*'):(?:\s
 /** A dotted name, whose value YAML would cut at a #, or Java would unescape. */
 const yamlOrProperties = /^[\w-]+\.[\w.-]+: +[^\s"'#][^#]*?(?: #\S|\\)/;
 
+/** A dotted name, whose value has a type only in YAML. */
+const typedIfYaml = /^[\w-]+\.[\w.-]+: +(?:true|false|-?\d+(?:\.\d+)?) *$/i;
+
 /** The source for `chunks`, which are UTF-8. `explicitFormat` is the value of --from. Throws USAGE for an unknown format. */
 export async function sourceOf(
   chunks: Chunks,
@@ -67,12 +70,12 @@ export async function sourceOf(
     from !== null || (layout !== null && first !== "---" && !/^(?:\s|[^\r\n]*:\s)/.test(text.slice(layout.start)));
   const isErrorText = /^(?:error|fatal|proa|curl): /i.test(first); // of the program at the other end of the pipe
   if (yamlStart.test(first) && !isTable && !isErrorText) {
-    if (first !== "---" && lines.some((line) => yamlOrProperties.test(line)))
-      throw badLine(
-        0,
-        "a # or a backslash makes its values depend on the format",
-        "add --from yaml or --from properties",
-      );
+    const mayLackTypes = options.recordsTypes === true && !lines.some((line) => /^[\s-]/.test(line));
+    if (
+      first !== "---" &&
+      lines.some((line) => yamlOrProperties.test(line) || (mayLackTypes && typedIfYaml.test(line)))
+    )
+      throw badLine(0, "its values or their types depend on the format", "add --from yaml or --from properties");
     return documentSource(all, "yaml", options);
   }
   if (layout !== null) return tableSource(all, layout, explicitFormat !== null);

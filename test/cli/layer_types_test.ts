@@ -115,3 +115,17 @@ test("a number with a leading zero in a list keeps its text, and is listed as a 
   expect(Buffer.from(command.value).toString()).toBe('[{"mode":"0644"},"0644","0x1F","2024-01-02"]');
   expect(command.type?.numbers).toEqual([0, 2]);
 });
+
+test("an apply asks for the format of an input without a name if its types depend on the format", async () => {
+  for (const text of ["[db]\ntls=true", "workers = 4", 'name = "x"\nzones = ["a"]', "db.tls: true"])
+    await expect(documentFrom(["conf", text])).rejects.toMatchObject({ hint: expect.stringContaining("add --from") });
+  for (const [text, document] of [
+    ["workers=4", { workers: { text: "4" } }],
+    ['[db]\nhost = "x"', { db: { host: { text: "x" } } }],
+    ["[db]\nhost=x\ntls=true", { db: { host: { text: "x" }, tls: { text: "true" } } }],
+    ["a = { b = 1 }", { a: { b: 1 } }],
+    ["a: 1", { a: 1 }],
+    ["a.b: 1\nc:\n  d: 2", { "a.b": 1, c: { d: 2 } }],
+  ] as const)
+    expect(await documentFrom(["conf", text])).toEqual(document);
+});

@@ -50,7 +50,8 @@ export async function openUnchecked(
   verb: Verb,
 ): Promise<Source> {
   const { file = "-", from } = request;
-  if (!isDirectory(file)) return sourceOf(readTextChunks(file), from ?? null, { ...request, file });
+  const recordsTypes = verb === "apply";
+  if (!isDirectory(file)) return sourceOf(readTextChunks(file), from ?? null, { ...request, file, recordsTypes });
   if (from !== undefined) throw usageError(`kv ${verb}`, "--from does not apply to a directory");
   const source = await directorySource(file, request.budget);
   if (request.ifEmpty !== undefined && readdirSync(file).length === 0) throw request.ifEmpty;
