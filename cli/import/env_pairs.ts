@@ -123,7 +123,7 @@ function withoutComment(text: string, line: number): string {
   const comment = text.slice(start);
   if (value.split('"').length % 2 === 0 && comment.includes('"'))
     throw badLine(line, "a # inside quotes would begin a comment", "put single quotes around the whole value");
-  if (/^\s#+[^#\s]/.test(comment))
+  if ((value.trim() === "" ? /^\s#+[^#\s]/ : /^\s#\d/).test(comment))
     throw badLine(line, "its # may begin a comment", "put a space after the #, or single quotes around the value");
   return value.trimEnd();
 }
@@ -144,7 +144,8 @@ function closingQuote(text: string, quote: string): number {
 function isAmbiguous(name: string, value: string, isSpaced: boolean): boolean {
   if (!/[a-z]/.test(name)) return false;
   if (name.includes(".") ? /^(?:["[{]|\d+_)/.test(value) : isSpaced && /^[[{]/.test(value)) return true;
-  return value.startsWith('"') ? value.includes("\\u") : !value.startsWith("'") && /(?:^|\s)#|\\/.test(value);
+  if (value.startsWith('"')) return value.includes("\\u");
+  return !value.startsWith("'") && (/(?:^|\s)#/.test(value) || unquotedDoubts.some(([doubt]) => doubt.test(value)));
 }
 
 const knownEscape = /\\([nrt"\\$`])/g;

@@ -51,6 +51,7 @@ test("a pipe that two formats read differently needs --from, and a file with a n
     ['name = "shop"\ndb.port = 5_432\n', "toml"],
     ['NAME = "shop"\ndb.host = "db1"\n', "toml"],
     ['app.title="Shop"\napp.host=db1\n', "properties"],
+    ["db.url=${DB_URL:none}\ndb.pool=4\n", "properties"],
     ["app.title: Order #5\n", "properties"],
     ['[a]\nb.c = "x"\n', "ini"],
     ['[a]\nb = "x\\ny"\n', "toml"],
@@ -133,4 +134,8 @@ test("the last extension that names a format decides", async () => {
     ["a.yaml.d/settings", "a=1", "env", "a=1"],
   ])
     expect(await importedFrom(content, null, { file })).toEqual(result);
+});
+
+test("a comment after a .env value needs no space after its #", async () => {
+  expect(await importedFrom("DEBUG=true #only for tests\nA=1 #A=$B\n")).toEqual(["env", "DEBUG=true", "A=1"]);
 });
