@@ -24,6 +24,10 @@ export interface DocumentOptions {
   readonly document?: string | undefined;
   /** Whether the types of the values are stored, so that a doubt about a type is a doubt about the format. */
   readonly recordsTypes?: boolean;
+  /** Whether the input is one of several layers. */
+  readonly isLayered?: boolean;
+  /** If set, an input whose only document is not `document` is read whole, and this function is called. */
+  readonly onOnlyDocument?: (() => void) | undefined;
   /** Shared by the layers of an apply. */
   readonly budget?: Budget | undefined;
 }
@@ -81,7 +85,7 @@ async function readText(text: string, form: DocumentFormat, options: DocumentOpt
   switch (form) {
     case "yaml": {
       const { readYaml } = await import("./yaml_pairs.ts");
-      const document = await runInterruptibly(() => readYaml(text, options.flatten !== true, options.document, budget));
+      const document = await runInterruptibly(() => readYaml(text, options.flatten !== true, options));
       return { ...document, pairs: document.pairs.map(new LeaseMarks().readComments(text).apply) };
     }
     case "toml": {
@@ -94,7 +98,7 @@ async function readText(text: string, form: DocumentFormat, options: DocumentOpt
     }
     case "properties": {
       const { readProperties } = await import("./properties_pairs.ts");
-      return runInterruptibly(() => readProperties(text, options.document));
+      return runInterruptibly(() => readProperties(text, options));
     }
     case "json": {
       const strict = parseStrict(text, 1) ?? (await parseWithComments(text, 1));

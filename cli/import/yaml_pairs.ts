@@ -13,6 +13,7 @@ import {
   type Alias,
   Scalar,
 } from "yaml";
+import type { DocumentOptions } from "./documents.ts";
 import { Budget } from "./expanded_size.ts";
 import { isDataKind, splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, QuotingError, shortList } from "./pair.ts";
@@ -20,13 +21,17 @@ import { badDocument, blank, flatten, Literal, locatedPair, valueText, type Flat
 import { checkYamlSize } from "./yaml_size.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 
-/** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. `wanted` is the value of --document. Throws USAGE. */
-export function readYaml(text: string, unwraps: boolean, wanted?: string, budget = new Budget()): FlatDocument {
+/** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. Throws USAGE. */
+export function readYaml(
+  text: string,
+  unwraps: boolean,
+  { budget = new Budget(), ...options }: DocumentOptions = {},
+): FlatDocument {
   const lineCounter = new LineCounter();
   const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
   // The parser's own check for duplicate names takes quadratic time.
   const all = parseAllDocuments(text, { lineCounter, merge: true, uniqueKeys: false, prettyErrors: false });
-  const document = selectDocument(all.filter(hasContent), wanted, lineAt);
+  const document = selectDocument(all.filter(hasContent), options, lineAt);
   if (document === undefined) return { pairs: [], nulls: [] };
   const [issue] = [...document.errors, ...document.warnings];
   if (issue !== undefined) throw invalidYaml(lineAt(issue.pos[0]), issue);
@@ -84,7 +89,7 @@ function hasContent({ contents, errors, warnings }: Document.Parsed): boolean {
 /** The document with the number or Kubernetes name `wanted`, or else the only document. */
 function selectDocument(
   documents: readonly Document.Parsed[],
-  wanted: string | undefined,
+  { document: wanted, onOnlyDocument }: DocumentOptions,
   lineAt: (offset?: number) => number,
 ): Document.Parsed | undefined {
   const isWanted = (document: Document, at: number): boolean => {
@@ -94,6 +99,10 @@ function selectDocument(
   };
   const [only, second] = documents.filter(isWanted);
   if (second === undefined && (only !== undefined || wanted === undefined)) return only;
+  if (documents.length < 2 && onOnlyDocument !== undefined) {
+    onOnlyDocument();
+    return documents[0];
+  }
   const labels = documents.map((document, at) => `${at + 1} ${objectName(document)}`.trim());
   const hint = `select one of the ${labels.length} documents with --document: ${shortList(labels)}`;
   if (second === undefined) throw badLine(0, `the input has no document ${wanted}`, hint);

@@ -18,6 +18,8 @@ const files = {
   "comment.yaml": "---\n# nothing\n",
   "comment.csv": "# nothing\n",
   "comment.json": "// nothing\n",
+  "one.yaml": "b: 1",
+  "one.properties": "c=1",
   "same.json": "{}",
   "items.properties": "o[0]=a\no[1]=*\ns[0].h=a\ns[1].h=b\nlog.level=1\n",
   "half.yaml": `a: &a {${Array.from({ length: 520 }, (_, at) => `k${at}: 1`).join(", ")}}\nl: [${"{<<: *a},".repeat(520)}]`,
@@ -197,4 +199,15 @@ test("each note names its layer", () =>
     expect(await notes("tree -", "Title\n\nkey,value\na,1\na,2\n")).toMatch(
       /^stdin: the header .*\nstdin: line 5 has .*\n$/,
     );
+  }));
+
+test("--document leaves a layer with one document whole, but some layer must have that document", () =>
+  withFiles(async ({ merge }) => {
+    const stream = "a: 1\n---\na: 2\n";
+    expect(await merge("- comment.yaml one.yaml one.properties --document 2", stream)).toBe("a=2 b=1 c=1");
+    expect(await merge("- one.yaml --document 3", stream)).toContain(
+      "stdin: Cannot import: the input has no document 3",
+    );
+    expect(await merge("one.yaml one.properties --document 2")).toContain("no input has the document 2");
+    expect(await merge("one.yaml one.properties --document 1")).toBe("b=1 c=1");
   }));

@@ -59,20 +59,31 @@ export async function readInputs(request: InputRequest, context: Notes, spool: V
   }
   const layers: InputLayer[] = [];
   const budget = new Budget();
+  let readWhole = 0;
+  const onOnlyDocument = isLayered ? () => void readWhole++ : undefined;
   for (const file of files) {
     const label = isLayered ? `${file === "-" ? "stdin" : escapeText(file)}: ` : "";
-    const own = { ...request, file, label, isLayered, budget, from: takesFrom(file) ? from : undefined };
+    const own = {
+      ...request,
+      file,
+      label,
+      isLayered,
+      budget,
+      onOnlyDocument,
+      from: takesFrom(file) ? from : undefined,
+    };
     const layer = await readLayer(own, context, spool).catch((error: unknown) => {
       throw labelled(error instanceof QuotingError && request.values ? error.quoting : error, label);
     });
     layers.push(layer);
   }
-  if (isLayered)
-    checkFormatOptions(
-      request,
-      layers.map(({ source }) => source.form),
-      "apply",
-    );
+  const forms = layers.map(({ source }) => source.form);
+  if (isLayered) checkFormatOptions(request, forms, "apply");
+  if (
+    request.document !== undefined &&
+    readWhole === forms.filter((form) => form === "yaml" || form === "properties").length
+  )
+    throw usageError("kv apply", `no input has the document ${escapeText(request.document)}`);
   const input = { layers, merged: new MergedLayers(layers, prefixBytes(request.prefix, "apply")) };
   rejectSplitObjects(input);
   return input;
@@ -121,6 +132,7 @@ async function readLayer(
     readonly label: string;
     readonly isLayered: boolean;
     readonly budget: Budget;
+    readonly onOnlyDocument: (() => void) | undefined;
   },
   { output }: Notes,
   spool: ValueSpool,
@@ -128,7 +140,8 @@ async function readLayer(
   const { file, label, isLayered } = request;
   const note = (text: string): void => output.note(label + text);
   // A failed decryption prints nothing, so no option accepts an empty layer.
-  const hint = "check the file or the command that produces it; a layer that overrides nothing is {} or a comment";
+  const hint =
+    "check the file or the command that produces it; to override nothing, write a comment in it, or {} in JSON";
   const ifEmpty = isLayered ? new ProaError("USAGE", "Cannot apply: this input is empty", { hint }) : undefined;
   const source = await openUnchecked({ ...request, ifEmpty }, "apply");
   if (!isLayered) checkFormatOptions(request, [source.form], "apply");
