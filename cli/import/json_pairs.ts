@@ -84,6 +84,12 @@ export class JsonSource implements Source {
     yield this.finish();
     const { lone } = this;
     if (lone === null) return;
+    if (isExactRecord(lone.value))
+      throw badLine(
+        lone.line,
+        "the object may be one record or settings",
+        `name a file of records .jsonl; ${settingsHint}`,
+      );
     this.form = "json";
     yield await runInterruptibly(() => this.readMembers(lone));
   }
@@ -138,7 +144,8 @@ export class JsonSource implements Source {
       for (const key of nulls) this.nulls.push(key);
       return records.map((record) => pairOf(record, line));
     }
-    if (this.from !== null || previous !== null || position !== "alone" || !holdsSettings(value, named))
+    const mayBeSettings = (this.options.isLayered === true && named === "json") || holdsSettings(value, named);
+    if (this.from !== null || previous !== null || position !== "alone" || !mayBeSettings)
       return this.readObject(piece);
     this.lone = piece;
     return [];

@@ -20,6 +20,8 @@ const files = {
   "comment.json": "// nothing\n",
   "one.yaml": "b: 1",
   "one.properties": "c=1",
+  "pair.json": '{"key": "k", "value": "v"}',
+  "pairs.json": '{"key": "k", "value": "v"}\n{"key": "l", "value": "w"}',
   "same.json": "{}",
   "items.properties": "o[0]=a\no[1]=*\ns[0].h=a\ns[1].h=b\nlog.level=1\n",
   "half.yaml": `a: &a {${Array.from({ length: 520 }, (_, at) => `k${at}: 1`).join(", ")}}\nl: [${"{<<: *a},".repeat(520)}]`,
@@ -210,4 +212,11 @@ test("--document leaves a layer with one document whole, but some layer must hav
     );
     expect(await merge("one.yaml one.properties --document 2")).toContain("no input has the document 2");
     expect(await merge("one.yaml one.properties --document 1")).toBe("b=1 c=1");
+  }));
+
+test("a .json layer that may be one record or settings is rejected", () =>
+  withFiles(async ({ merge }) => {
+    expect(await merge("one.yaml pair.json")).toMatch(/one record or settings.*--flatten.*exit 2$/s);
+    expect(await merge("one.yaml pair.json --flatten")).toBe("b=1 key=k value=v");
+    expect(await merge("one.yaml pairs.json")).toBe("b=1 k=v l=w");
   }));
