@@ -24,10 +24,8 @@ export interface DocumentOptions {
   readonly document?: string | undefined;
   /** Whether the types of the values are stored, so that a doubt about a type is a doubt about the format. */
   readonly recordsTypes?: boolean;
-  /** Whether the input is one of several layers. */
-  readonly isLayered?: boolean;
-  /** If set, an input whose only document is not `document` is read whole, and this function is called. */
-  readonly onOnlyDocument?: (() => void) | undefined;
+  /** Set for one of several layers. If the layer has only one document, the reader ignores `document`, and says so here. */
+  readonly layer?: { hasIgnoredDocument: boolean } | undefined;
   /** Shared by the layers of an apply. */
   readonly budget?: Budget | undefined;
 }
@@ -70,11 +68,9 @@ async function formatOfSections(text: string, { file, recordsTypes }: DocumentOp
       keyText(value).replace(/^\[.*/s, (list) => list.replace(/\s|,\s*(?=\])/g, "").replaceAll("'", '"')),
     ]);
   const ini = new Set(unlessFailed(() => readIni(text, file))?.pairs.map(textOf));
-  const isText = ({ command: { type } }: Pair): boolean => type?.type === "string" || type?.type === "text";
-  if (toml.pairs.every((pair) => ini.has(textOf(pair)))) {
-    if (recordsTypes !== true) return "toml";
-    if (toml.pairs.every(isText)) return "ini"; // records no type that the input may lack
-  }
+  const isAlike = toml.pairs.every((pair) => ini.has(textOf(pair)));
+  if (isAlike && recordsTypes !== true) return "toml";
+  if (isAlike && toml.pairs.every(({ command }) => command.type?.type === "string")) return "ini"; // claims no type
   throw badDocument("its format is ambiguous, and INI and TOML give different values or types").with({
     hint: "add --from ini to keep names and values as text, or --from toml to nest dotted names and read numbers, booleans, lists and escapes",
   });
@@ -85,7 +81,7 @@ async function readText(text: string, form: DocumentFormat, options: DocumentOpt
   switch (form) {
     case "yaml": {
       const { readYaml } = await import("./yaml_pairs.ts");
-      const document = await runInterruptibly(() => readYaml(text, options.flatten !== true, options));
+      const document = await runInterruptibly(() => readYaml(text, options));
       return { ...document, pairs: document.pairs.map(new LeaseMarks().readComments(text).apply) };
     }
     case "toml": {

@@ -144,8 +144,8 @@ function closingQuote(text: string, quote: string): number {
 function isAmbiguous(name: string, value: string, isSpaced: boolean): boolean {
   if (!/[a-z]/.test(name)) return false;
   if (name.includes(".") ? /^(?:["[{]|\d+_)/.test(value) : isSpaced && /^[[{]/.test(value)) return true;
-  if (value.startsWith('"')) return value.includes("\\u");
-  return !value.startsWith("'") && (/(?:^|\s)#/.test(value) || unquotedDoubts.some(([doubt]) => doubt.test(value)));
+  if (/^["']/.test(value)) return value.startsWith('"') && value.includes("\\u");
+  return /(?:^|\s)#/.test(value) || unquotedDoubts.some(([doubt]) => doubt.test(value));
 }
 
 const knownEscape = /\\([nrt"\\$`])/g;

@@ -84,12 +84,8 @@ export class JsonSource implements Source {
     yield this.finish();
     const { lone } = this;
     if (lone === null) return;
-    if (isExactRecord(lone.value))
-      throw badLine(
-        lone.line,
-        "the object may be one record or settings",
-        `name a file of records .jsonl; ${settingsHint}`,
-      );
+    const hint = `name a file of records .jsonl; ${settingsHint}`;
+    if (isExactRecord(lone.value)) throw badLine(lone.line, "the object may be one record or settings", hint);
     this.form = "json";
     yield await runInterruptibly(() => this.readMembers(lone));
   }
@@ -144,9 +140,8 @@ export class JsonSource implements Source {
       for (const key of nulls) this.nulls.push(key);
       return records.map((record) => pairOf(record, line));
     }
-    const mayBeSettings = (this.options.isLayered === true && named === "json") || holdsSettings(value, named);
-    if (this.from !== null || previous !== null || position !== "alone" || !mayBeSettings)
-      return this.readObject(piece);
+    const isLone = this.from === null && previous === null && position === "alone";
+    if (!isLone || !holdsSettings(value, named, this.options)) return this.readObject(piece);
     this.lone = piece;
     return [];
   }
@@ -207,10 +202,10 @@ export class JsonSource implements Source {
   }
 }
 
-/** Whether the only object of an input is settings. Without a file name, an object that may be a mistyped record is not. */
-function holdsSettings(object: Fields, formatOfName: NamedFormat | null): boolean {
+/** Whether the only object of an input may be settings. Without a file name, an object that may be a mistyped record is not. */
+function holdsSettings(object: Fields, formatOfName: NamedFormat | null, { layer }: DocumentOptions): boolean {
   const names = Object.keys(object).map((name) => name.toLowerCase());
-  if (formatOfName === "jsonl" || isExactRecord(object)) return false;
+  if (formatOfName === "jsonl" || isExactRecord(object)) return formatOfName === "json" && layer !== undefined;
   if (formatOfName === "json" || !(names.includes("key") || names.includes("key_b64"))) return true;
   return !names.includes("value") && names.filter((name) => !isKnownField(name)).length > 1;
 }

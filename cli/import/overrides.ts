@@ -14,8 +14,25 @@ export interface Setting {
   readonly layer: number;
 }
 
-/** Spring and .NET nest names by these separators. */
-const otherSeparators = /[.:]|__|\[(\d+)\]/g;
+/** What a name stands for. An `item` or a `path` is the start of a longer name, as in `hosts[0]` and `db.host`. */
+type Role = "mapping" | "list" | "null" | "value" | "item" | "path";
+
+/** One way to write a name, the layers that use it, and the first setting of the result that uses it. */
+interface Spelling {
+  readonly text: string;
+  readonly role: Role;
+  readonly layers: number[];
+  kept: Setting | null;
+}
+
+/** Spring and .NET also nest by `.`, `:`, `__`, `[0]` and `NAME_0`. The last alternative is a top-level `hosts/0` of YAML. */
+const nestingSeparator = /\/|(\[\d+\]|(?:[.:]|__)(?=\d\d?(?!\d)))|[.:]|__|(?<=[A-Z])_(?=\d)|(?<=^\w+)\u0100(?=\d)/g;
+/** A separator between two words. A separator between digits is kept, so that `1.11` is not `11.1`. */
+const innerSeparator = /([^-_.:/])(?:\]$|(?!(?<=\d).\d)(?:__|\]?[-_.:/[])(?=[^-_.:/]))/g;
+/** The longer names that mean a part of a name with that role. `log.level` is no part of the value `log`. */
+const entered: Partial<Record<Role, Role[]>> = { mapping: ["path", "item"], list: ["path", "item"], value: ["item"] };
+const listHint = "write the whole list under one name, from its first item";
+const spellingHint = "the names differ only in case or separators; spell them alike, and nest by a mapping or a slash";
 
 /** The name of the list, if `path` is an item such as `hosts[0]`, or is below one. */
 export function listOf(path: string): string | null {
@@ -28,41 +45,40 @@ export function isFirstItem(path: string): boolean {
   return list !== null && path.startsWith("[0]", list.length);
 }
 
-/** Throws USAGE if a setting would stay beside the setting that a later layer means to override. */
-export function rejectMissedOverrides(settings: readonly Setting[]): void {
-  if (settings.every(({ path }) => path.search(otherSeparators) === -1)) return;
-  const firstItems = new Map<string, Setting>();
-  for (const setting of settings.toSorted((a, b) => a.layer - b.layer)) {
-    const list = listOf(setting.path);
-    if (list === null) continue;
-    if (isFirstItem(setting.path)) firstItems.set(list, setting);
-    const first = firstItems.get(list) ?? setting;
-    if (first.layer < setting.layer) throw missedOverride(first, setting, "write the whole list, from the item [0]");
-  }
-  const spelled = settings.map((setting) => {
-    const nested = setting.path.replaceAll(otherSeparators, (_, index = "") => `/${String(index)}`);
-    return { ...setting, nested: `${nested}/` };
-  });
-  const parents: typeof spelled = [];
-  for (const setting of spelled.sort((a, b) => (a.nested < b.nested ? -1 : Number(a.nested > b.nested)))) {
-    while (!setting.nested.startsWith(parents.at(-1)?.nested ?? "")) parents.pop();
-    for (const parent of parents) {
-      const rest = setting.nested.slice(parent.nested.length);
-      const isPlaceholder =
-        parent.type?.type === "mapping" || (parent.type?.type === "null" && parent.layer < setting.layer);
-      const isItem = parent.type?.type === "list" && /^\d+\//.test(rest);
-      const isRespelled = rest === "" || (!isPlaceholder && !setting.path.startsWith(parent.path));
-      if (parent.layer === setting.layer || !(isItem || isRespelled)) continue;
-      const hint = isItem
-        ? "write the whole list under one name"
-        : "spell the name alike in both; a slash always nests";
-      throw missedOverride(parent, setting, hint);
+/** `settings` are those of all layers, and `kept` are the result. Throws USAGE if a setting would stay beside its override. */
+export function rejectMissedOverrides(settings: readonly Setting[], kept: ReadonlySet<Setting>): void {
+  const names = new Map<string, Spelling[]>();
+  for (const setting of settings)
+    for (const [text, role] of spellingsOf(setting)) {
+      const alike = names.getOrInsert(text.replaceAll(innerSeparator, "$1").toLowerCase(), []);
+      const found = alike.find((other) => other.text === text && other.role === role);
+      const spelling = found ?? { text, role, layers: [], kept: null };
+      if (found === undefined) alike.push(spelling);
+      if (spelling.layers.at(-1) !== setting.layer) spelling.layers.push(setting.layer);
+      if (!kept.has(setting)) continue;
+      spelling.kept ??= setting;
+      if (setting.path[text.length] === "[" && spelling.kept.layer < setting.layer)
+        throw missedOverride(spelling.kept, setting);
     }
-    parents.push(setting);
-  }
+  for (const alike of names.values())
+    for (const one of alike)
+      for (const other of alike) {
+        // A layer that has both spellings means two names.
+        if (one.kept === null || other.kept === null || one.layers.some((at) => other.layers.includes(at))) continue;
+        const isMissed = one.text === other.text ? entered[one.role]?.includes(other.role) : one.role !== "path";
+        const isItem = one.role === "item" || other.role === "item";
+        if (isMissed === true) throw missedOverride(one.kept, other.kept, isItem ? listHint : spellingHint);
+      }
 }
 
-function missedOverride(one: Setting, other: Setting, hint: string): ProaError {
+/** The path of `setting`, and each start of it that a separator follows. */
+function* spellingsOf({ path, type }: Setting): Generator<readonly [string, Role]> {
+  for (const { index, 0: separator, 1: item } of path.matchAll(nestingSeparator))
+    yield [path.slice(0, index), separator === "/" ? "mapping" : item === undefined ? "path" : "item"];
+  yield [path, type?.type === "mapping" || type?.type === "list" || type?.type === "null" ? type.type : "value"];
+}
+
+export function missedOverride(one: Setting, other: Setting, hint = listHint): ProaError {
   const [earlier, later] = [one, other]
     .sort((a, b) => a.layer - b.layer)
     .map(({ key, layer }) => `${withoutCredentials(displayKey(key))} of input ${layer + 1}`);

@@ -6,19 +6,17 @@ import { badLine, pairOf, type Pair } from "./pair.ts";
 import type { FlatDocument } from "./tree.ts";
 
 /** `options.document` is the number of one Spring profile. Throws USAGE. */
-export function readProperties(text: string, options: DocumentOptions): FlatDocument {
-  const nodes = properties.parseLines(text, true);
-  const isWhole = options.onOnlyDocument !== undefined && options.document !== "1" && !nodes.some(isSeparator);
-  if (isWhole) options.onOnlyDocument();
-  const wanted = isWhole ? undefined : options.document;
+export function readProperties(text: string, { layer, ...options }: DocumentOptions): FlatDocument {
+  if (layer !== undefined) layer.hasIgnoredDocument = options.document !== "1" && !/^[ \t]*[#!]---\s*$/m.test(text);
+  const wanted = layer?.hasIgnoredDocument === true ? undefined : options.document;
   const pairs: Pair[] = [];
   let line = 1;
   let counted = 0;
   // Spring separates the documents of profiles by #---. Merging them would give every key the last profile's value.
   const documentOf = new Map<string, number>();
   let document = 1;
-  for (const node of nodes) {
-    if (isSeparator(node)) document++;
+  for (const node of properties.parseLines(text, true)) {
+    if (node instanceof properties.Comment && /^[#!]---\s*$/.test(node.comment)) document++;
     if (!(node instanceof properties.Pair) || (wanted !== undefined && Number(wanted) !== document)) continue;
     const [start, , , end] = node.range;
     line += text.slice(counted, start).split("\n").length - 1;
@@ -41,8 +39,4 @@ export function readProperties(text: string, options: DocumentOptions): FlatDocu
   if (wanted !== undefined && !(/^[1-9]\d*$/.test(wanted) && Number(wanted) <= document))
     throw badLine(0, `the input has no document ${wanted}`, `--document takes a number from 1 to ${document}`);
   return { pairs, nulls: [] };
-}
-
-function isSeparator(node: unknown): boolean {
-  return node instanceof properties.Comment && /^[#!]---\s*$/.test(node.comment);
 }

@@ -36,7 +36,6 @@ const yamlStart = /^\s*(?:---|%YAML|\{|(?:[\p{L}\d_./$-]+|"[^"]*"|'[^']*'):(?:\s
 
 /** A dotted name, whose value YAML would cut at a #, or Java would unescape. */
 const yamlOrProperties = /^[\w-]+\.[\w.-]+: +[^\s"'#][^#]*?(?: #\S|\\)/;
-
 /** A dotted name, whose value has a type only in YAML. */
 const typedIfYaml = /^[\w-]+\.[\w.-]+: +(?:true|false|-?\d+(?:\.\d+)?) *$/i;
 
@@ -71,10 +70,8 @@ export async function sourceOf(
   const isErrorText = /^(?:error|fatal|proa|curl): /i.test(first); // of the program at the other end of the pipe
   if (yamlStart.test(first) && !isTable && !isErrorText) {
     const mayLackTypes = options.recordsTypes === true && !lines.some((line) => /^[\s-]/.test(line));
-    if (
-      first !== "---" &&
-      lines.some((line) => yamlOrProperties.test(line) || (mayLackTypes && typedIfYaml.test(line)))
-    )
+    const isDoubt = (line: string): boolean => yamlOrProperties.test(line) || (mayLackTypes && typedIfYaml.test(line));
+    if (first !== "---" && lines.some(isDoubt))
       throw badLine(0, "its values or their types depend on the format", "add --from yaml or --from properties");
     return documentSource(all, "yaml", options);
   }

@@ -12,7 +12,7 @@ export const depthMax = 100;
 export class Literal {
   constructor(
     readonly text: string,
-    /** A date is `text`. */
+    /** A date is `text`. A number on which dialects disagree, such as 0644, is recorded as `text` too. */
     readonly type: "number" | "boolean" | "text",
   ) {}
 }
@@ -81,7 +81,6 @@ export function flatten(
 
 function typeOf(value: unknown): ValueType {
   if (value === null || value === blank) return "null";
-  // Dialects disagree about a number such as 0644.
   if (value instanceof Literal) return value.type === "number" && numberOf(value.text) === null ? "text" : value.type;
   if (value instanceof Uint8Array) return "bytes";
   if (typeof value === "object") return Array.isArray(value) ? "list" : "mapping";

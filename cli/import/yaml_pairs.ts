@@ -21,12 +21,8 @@ import { badDocument, blank, flatten, Literal, locatedPair, valueText, type Flat
 import { checkYamlSize } from "./yaml_size.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 
-/** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. Throws USAGE. */
-export function readYaml(
-  text: string,
-  unwraps: boolean,
-  { budget = new Budget(), ...options }: DocumentOptions = {},
-): FlatDocument {
+/** Without `options.flatten`, a Kubernetes ConfigMap or Secret gives its data. Throws USAGE. */
+export function readYaml(text: string, { budget = new Budget(), ...options }: DocumentOptions = {}): FlatDocument {
   const lineCounter = new LineCounter();
   const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
   // The parser's own check for duplicate names takes quadratic time.
@@ -40,7 +36,7 @@ export function readYaml(
   checkYamlSize(document.contents, targets, budget);
   keepLiterals(document, lineAt);
   const tree = resolveDocument(document, targets);
-  const isWrapped = unwraps && document.has("apiVersion") && isDataKind(document.get("kind"));
+  const isWrapped = options.flatten !== true && document.has("apiVersion") && isDataKind(document.get("kind"));
   const object = isWrapped ? (JSON.parse(valueText(tree)) as Record<string, unknown>) : {};
   const wrapped = wrappedRecords(object, first);
   const lineOf = (key: string): number => lineAt(offsetOfKey(document.contents, key) ?? document.contents?.range[0]);
@@ -89,7 +85,7 @@ function hasContent({ contents, errors, warnings }: Document.Parsed): boolean {
 /** The document with the number or Kubernetes name `wanted`, or else the only document. */
 function selectDocument(
   documents: readonly Document.Parsed[],
-  { document: wanted, onOnlyDocument }: DocumentOptions,
+  { document: wanted, layer }: DocumentOptions,
   lineAt: (offset?: number) => number,
 ): Document.Parsed | undefined {
   const isWanted = (document: Document, at: number): boolean => {
@@ -99,8 +95,8 @@ function selectDocument(
   };
   const [only, second] = documents.filter(isWanted);
   if (second === undefined && (only !== undefined || wanted === undefined)) return only;
-  if (documents.length < 2 && onOnlyDocument !== undefined) {
-    onOnlyDocument();
+  if (documents.length < 2 && layer !== undefined) {
+    layer.hasIgnoredDocument = true;
     return documents[0];
   }
   const labels = documents.map((document, at) => `${at + 1} ${objectName(document)}`.trim());

@@ -143,7 +143,7 @@ test("an override in another spelling is rejected, and other dotted names are ke
           /of input 2 would not override.*exit 2$/s,
         );
     expect(await merge("- tree", "db.host.name: x")).toContain("would not override");
-    expect(await merge("tree -", "db.user: x\na.b: 1\na: {b: 2}")).toBe("a.b=1 a/b=2 db.user=x db/host=db3");
+    expect(await merge("tree -", "db_user: x\na.b: x\na: {b: 2}")).toBe("a.b=x a/b=2 db/host=db3 db_user=x");
   }));
 
 test("the limits count all layers together", () =>

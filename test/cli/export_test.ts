@@ -244,7 +244,7 @@ test("an import restores the YAML of plain names and single lines", async () => 
       name: Buffer.from(each),
       value: Buffer.from(text),
     }));
-    const read = readYaml(exportText(items, "yaml"), true).pairs;
+    const read = readYaml(exportText(items, "yaml")).pairs;
     const texts = read.map(({ command }) => [command.key, command.value].map((bytes) => Buffer.from(bytes).toString()));
     expect(texts.sort()).toEqual(pairs.sort());
   });

@@ -111,7 +111,7 @@ test("generated layers give their merged document", async () => {
 });
 
 test("a number with a leading zero in a list keeps its text, and is listed as a number", () => {
-  const [{ command }] = readYaml('v: [{mode: 0644}, "0644", 0x1F, !!timestamp 2024-01-02]', true).pairs;
+  const [{ command }] = readYaml('v: [{mode: 0644}, "0644", 0x1F, !!timestamp 2024-01-02]').pairs;
   expect(Buffer.from(command.value).toString()).toBe('[{"mode":"0644"},"0644","0x1F","2024-01-02"]');
   expect(command.type?.numbers).toEqual([0, 2]);
 });
@@ -128,4 +128,53 @@ test("an apply asks for the format of an input without a name if its types depen
     ["a.b: 1\nc:\n  d: 2", { "a.b": 1, c: { d: 2 } }],
   ] as const)
     expect(await documentFrom(["conf", text])).toEqual(document);
+});
+
+test("a name that respells a name of another layer, or a path into its mapping or list, is rejected", async () => {
+  const base = [
+    "yaml",
+    "Logging: {Level: a}\ndb: {host: a}\npool: {max-size: 1}\nhosts: [a]\nzones: a,b\ntags: {}",
+  ] as const;
+  const items = ["hosts", "zones"].flatMap((name) => [
+    `${name.toUpperCase()}__0`,
+    `${name}/0`,
+    `${name}[0]`,
+    `${name}/1/a`,
+  ]);
+  const names = [
+    "LOGGING__LEVEL",
+    "DB_HOST",
+    "DB__PORT",
+    "db.port",
+    "DB/port",
+    "pool.maxSize",
+    "pool/maxSize",
+    "tags.a",
+  ];
+  for (const name of [...names, ...items, "HOSTS_0"])
+    await expect(documentFrom(base, ["properties", `${name}=x`]), name).rejects.toThrow(
+      `app/${name} of input 2 would not override`,
+    );
+  await expect(documentFrom(base, ["yaml", "hosts/0: x"])).rejects.toThrow("would not override app/hosts");
+  await expect(documentFrom(["env", "DB_HOST=a"], base)).rejects.toThrow("would not override app/DB_HOST");
+});
+
+test("names that only resemble each other are merged", async () => {
+  for (const [earlier, later] of [
+    [{ http_proxy: "a", HTTP_PROXY: "a" }, { HTTP_PROXY: "b" }],
+    [{ grafana: { a: 1 }, "grafana.ini": { b: 1 } }, { "grafana.ini": { c: 1 } }],
+    [
+      { log: "a", db: { a: 1 }, host: "a" },
+      { "log.level": "b", db_name: "b", host_2: "b" },
+    ],
+    [
+      { "10.0.1.11": 1, _id: 1, "/v": { a: 1 }, h: 1 },
+      { "10.0.11.1": 1, id: 1, "/v/2": 1, "h:8080": 1 },
+    ],
+    [{ db: { host: "a" } }, { db: null, DB_HOST: "b" }],
+    [{ tcp: [] }, { tcp: { 0: "a" } }],
+  ])
+    expect(await documentFrom(["json", JSON.stringify(earlier)], ["json", JSON.stringify(later)])).toEqual(
+      merge(earlier, later),
+    );
 });

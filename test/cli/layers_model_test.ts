@@ -63,7 +63,7 @@ const pick = <T>(random: Random, choices: readonly T[]): T => choices[random.int
 /** Each value contains `mark`, which identifies its layer. */
 function mappingOf(random: Random, mark: string, special: readonly unknown[], depth = 0) {
   const members = Array.from({ length: random.integer(1, 3) }, () => [
-    pick(random, ["db", "db2", "db.a", "köln"]),
+    pick(random, ["db", "db2", "db-a", "köln"]),
     depth < 2 && random.next() < 0.5
       ? mappingOf(random, mark, special, depth + 1)
       : pick(random, [mark, [mark], [mark, mark], ...special]),

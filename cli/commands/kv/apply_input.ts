@@ -5,6 +5,7 @@ import { Budget } from "../../import/expanded_size.ts";
 import type { Source } from "../../import/formats.ts";
 import { type Layer, MergedLayers } from "../../import/layers.ts";
 import { badLine, QuotingError, shortList } from "../../import/pair.ts";
+import type { SourceOptions } from "../../import/source.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { warn } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -60,22 +61,15 @@ export async function readInputs(request: InputRequest, context: Notes, spool: V
   const layers: InputLayer[] = [];
   const budget = new Budget();
   let readWhole = 0;
-  const onOnlyDocument = isLayered ? () => void readWhole++ : undefined;
   for (const file of files) {
     const label = isLayered ? `${file === "-" ? "stdin" : escapeText(file)}: ` : "";
-    const own = {
-      ...request,
-      file,
-      label,
-      isLayered,
-      budget,
-      onOnlyDocument,
-      from: takesFrom(file) ? from : undefined,
-    };
+    const state = isLayered ? { hasIgnoredDocument: false } : undefined;
+    const own = { ...request, file, label, budget, layer: state, from: takesFrom(file) ? from : undefined };
     const layer = await readLayer(own, context, spool).catch((error: unknown) => {
       throw labelled(error instanceof QuotingError && request.values ? error.quoting : error, label);
     });
     layers.push(layer);
+    if (state?.hasIgnoredDocument === true) readWhole++;
   }
   const forms = layers.map(({ source }) => source.form);
   if (isLayered) checkFormatOptions(request, forms, "apply");
@@ -130,14 +124,14 @@ async function readLayer(
   request: InputRequest & {
     readonly file: string;
     readonly label: string;
-    readonly isLayered: boolean;
     readonly budget: Budget;
-    readonly onOnlyDocument: (() => void) | undefined;
+    readonly layer: SourceOptions["layer"];
   },
   { output }: Notes,
   spool: ValueSpool,
 ): Promise<InputLayer> {
-  const { file, label, isLayered } = request;
+  const { file, label } = request;
+  const isLayered = request.layer !== undefined;
   const note = (text: string): void => output.note(label + text);
   // A failed decryption prints nothing, so no option accepts an empty layer.
   const hint =

@@ -46,7 +46,7 @@ export async function openSource(
 
 /** Ignores the options of other formats, so the caller must call {@link checkFormatOptions}. */
 export async function openUnchecked(
-  request: SourceRequest & Pick<SourceOptions, "budget" | "ifEmpty" | "isLayered" | "onOnlyDocument">,
+  request: SourceRequest & Pick<SourceOptions, "budget" | "ifEmpty" | "layer">,
   verb: Verb,
 ): Promise<Source> {
   const { file = "-", from } = request;

@@ -11,7 +11,7 @@ export const withClient = (body: (client: Client) => Promise<void>) =>
 export async function applyFile(
   client: Client,
   text: string,
-  read = (yaml: string) => readYaml(yaml, false),
+  read = (yaml: string) => readYaml(yaml, { flatten: true }),
 ): Promise<void> {
   const { pairs, nullTypes = [] } = read(text);
   const prefix = Buffer.from("app/");
