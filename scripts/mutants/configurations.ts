@@ -121,8 +121,13 @@ export const configurationMutants: readonly Mutant[] = [
   },
   calm("type guard: it ignores transactions", {
     file: guard,
-    find: "misfitOfBranch(txn.then, index, find) ?? ",
+    find: "findInBranch(txn.then, index, find) ?? ",
     replace: "",
+  }),
+  calm("type guard: it accepts a lease on a recorded key", {
+    file: guard,
+    find: "put.lease > 0 || put.ttlMs > 0",
+    replace: "false",
   }),
   calm("type guard: it ignores an apply in flight", {
     file: guard,

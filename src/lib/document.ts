@@ -223,6 +223,6 @@ function insert(root: Mapping, names: readonly string[], leaf: Leaf, marksFolder
 }
 
 /** An apply that records no types also stores an empty mapping as `{}`. */
-function mayGainMembers({ type, text }: Leaf): boolean {
+export function mayGainMembers({ type, text }: Leaf): boolean {
   return type === "null" || ((type === "mapping" || type === "text") && /^\s*\{\s*\}\s*$/.test(text));
 }

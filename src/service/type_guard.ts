@@ -1,14 +1,23 @@
 /**
- * Refuses a put by hand whose value does not have the type that an apply has recorded for its key. The leader checks a write
+ * Refuses a put by hand that contradicts what an apply has recorded (src/lib/misfits.ts). The leader checks a write
  * before it proposes it, so every protocol and every client gets an ordinary error.
  *
- * The verdict is the one that the write would get in the log. The leader sees only the applied types, so a write waits for the
+ * The verdict is the one that the write would get in the log. The leader sees only the applied state, so a write waits for the
  * earlier writes that could change its verdict, and for the entries of earlier leaders. No other write waits.
  */
 import { Rights } from "../auth/rights.ts";
 import { decode } from "../lib/codec.ts";
-import { ProaError } from "../lib/errors.ts";
+import type { ProaError } from "../lib/errors.ts";
 import { displayKey } from "../lib/key_text.ts";
+import {
+  anyValue,
+  foldersOf,
+  type HandPut,
+  type Misfit,
+  misfitError,
+  misfitOf,
+  type RecordedKeys,
+} from "../lib/misfits.ts";
 import { mark } from "../lib/simulation.ts";
 import { fitsType, type ValueType } from "../lib/value_types.ts";
 import type { GroupId } from "../raft/mod.ts";
@@ -18,6 +27,7 @@ import {
   CommandCursor,
   decodeOnce,
   decodeTxn,
+  keyBytes,
   keyText,
   readOnce,
   someCommand,
@@ -36,20 +46,22 @@ export interface TypedWrite {
   readonly end: (outcome: WriteOutcome, done: (outcome: WriteOutcome) => void) => void;
 }
 
-/** A write that may change types. */
+/** A write that may change the verdict on a later one. */
 interface Retyping {
   readonly group: GroupId;
   /** The types that it may set, by {@link keyText}. Either branch of a transaction may set one. */
   readonly types: ReadonlyMap<string, readonly ValueType[]>;
+  /** The folders of those keys. */
+  readonly folders: ReadonlySet<string>;
 }
 
-interface Misfit {
-  readonly key: Uint8Array;
-  readonly type: ValueType;
-}
+/** Looks at one put. `isDeleted` tells the keys that its branch deletes. */
+type Finder<Found> = (put: CommandCursor, isDeleted: ((key: string) => boolean) | null) => Found | null;
 
-/** A type of its key that the value of `put` lacks; null if there is none. */
-type MisfitFinder = (put: CommandCursor) => ValueType | null;
+interface Refusal {
+  readonly key: string;
+  readonly misfit: Misfit;
+}
 
 export class TypeGuard {
   /** Proposed, and not applied on this node yet. */
@@ -67,11 +79,13 @@ export class TypeGuard {
     if (request.isFromEtcd === true || request.isFromLeader === true) return null;
     const index = node.typesOf(group);
     if (index === null) return null;
-    const isSuspect = this.isSuspect(request, index);
-    const types = areSingleKeyCommands(body) ? null : typesSetBy(body, !index.isEmpty || this.inFlight.size > 0);
+    const contested = index.isEmpty ? null : contestedKeys(body, index);
+    const isSuspect = contested !== null || this.dependsOnUnapplied(request, index);
+    let types = areSingleKeyCommands(body) ? null : typesSetBy(body, !index.isEmpty || this.inFlight.size > 0);
     if (!isSuspect && types === null) return null;
     const check = isSuspect ? this.checkOf(request) : null;
-    const retyping = types && { group, types };
+    for (const key of contested ?? []) (types ??= new Map<string, ValueType[]>()).getOrInsert(key, []);
+    const retyping = types && { group, types, folders: new Set(types.keys().flatMap(foldersOf)) };
     if (retyping !== null) this.inFlight.add(retyping);
     const end: TypedWrite["end"] = (outcome, done) => {
       if (retyping !== null) this.inFlight.delete(retyping);
@@ -81,36 +95,28 @@ export class TypeGuard {
     return { check, end };
   }
 
-  /** Whether the applied types or those of a write in flight may refuse the request. */
-  private isSuspect({ group, body }: ServiceRequest, index: TypeIndex): boolean {
+  /** Whether a write that this node has not applied yet may make it refuse the request. */
+  private dependsOnUnapplied({ group, body }: ServiceRequest, index: TypeIndex): boolean {
     const { inFlight } = this;
-    if (!this.node.hasAppliedEarlierTerms(group)) return findMisfit(body, index, () => "text") !== null;
-    if (!index.isEmpty && findMisfit(body, index, appliedFinder(index)) !== null) return true;
+    if (!this.node.hasAppliedEarlierTerms(group)) return findIn(body, index, () => true) !== null;
     if (inFlight.size === 0) return false;
-    const find: MisfitFinder = (put) => {
-      const key = put.keyText();
-      for (const one of inFlight) {
-        const type =
-          one.group === group ? one.types.get(key)?.find((each) => !fitsType(each, put.valueView())) : undefined;
-        if (type !== undefined) return type;
-      }
-      return null;
+    const find: Finder<true> = (cursor) => {
+      const put = handPutOf(cursor);
+      return inFlight.values().some((one) => one.group === group && mayRefuse(one, put)) || null;
     };
-    return findMisfit(body, index, find) !== null;
+    return findIn(body, index, find) !== null;
   }
 
   private checkOf(request: ServiceRequest): WriteCheck {
     const { node } = this;
     const { group } = request;
-    const earlier = [...this.inFlight].filter((one) => one.group === group);
-    const isRetyping = (): boolean => earlier.some((one) => this.inFlight.has(one));
     const errorIn = (commands: Uint8Array): ProaError | null => {
       const index = node.typesOf(group);
-      const misfit = index && findMisfit(commands, index, appliedFinder(index));
-      return misfit && this.errorOf(request, misfit);
+      const refusal = index && refusalIn(commands, index);
+      return refusal && this.errorOf(request, refusal);
     };
     return function* (commands, backlogBytes) {
-      if (!node.hasAppliedEarlierTerms(group) || (backlogBytes > 0 && isRetyping())) {
+      if (!node.hasAppliedEarlierTerms(group) || backlogBytes > 0) {
         mark("types: put waits for earlier writes");
         return "later";
       }
@@ -128,74 +134,109 @@ export class TypeGuard {
     const { group, body } = request;
     node.read(group, { queries: emptyQuery, count: 1, consistency: "linearizable" }, ({ kind }) => {
       const index = kind === "answered" ? node.typesOf(group) : null;
-      const holds = index !== null && findMisfit(body, index, appliedFinder(index)) !== null;
+      const holds = index !== null && refusalIn(body, index) !== null;
       done(holds ? refusal : { kind: "notApplied", reason: "noLeader", leader: null });
     });
   }
 
-  /** The type is part of the record, so only a user who may read the key learns it. */
-  private errorOf({ group, caller = anonymousCaller }: ServiceRequest, { key, type }: Misfit): ProaError {
+  /** Only a user who may read a key learns its type or its name. */
+  private errorOf({ group, caller = anonymousCaller }: ServiceRequest, refusal: Refusal): ProaError {
     const rights = this.access.rightsOf(caller, spaceOf({ node: this.node, group }));
-    const problem =
-      rights instanceof Rights && rights.mayReadKey(key)
-        ? `an apply has recorded the type ${type}, so the value must be ${expectations[type] ?? type}`
-        : "the value does not have the type that an apply has recorded";
-    const hint = "to change the type, apply a file that gives the key a value of the new type";
-    const message = { action: `put ${displayKey(key)}`, problem };
-    return new ProaError("INVALID_REQUEST", message, { reason: "wrong_type", hint });
+    const mayRead = (key: Uint8Array): boolean => rights instanceof Rights && rights.mayReadKey(key);
+    return misfitError(`put ${displayKey(keyBytes(refusal.key))}`, refusal, mayRead);
   }
 }
 
-const expectations: Partial<Record<ValueType, string>> = {
-  number: "a number, such as 16 or 0.5",
-  boolean: "true or false",
-  list: 'a JSON array, such as ["a","b"]',
-  mapping: 'a JSON object, such as {"a":1}',
-  bigint: "an integer",
-};
+function handPutOf(put: CommandCursor): HandPut {
+  return { key: put.keyText(), value: put.valueView(), hasLease: put.lease > 0 || put.ttlMs > 0 };
+}
 
-function appliedFinder(index: TypeIndex): MisfitFinder {
-  return (put) => {
-    const type = index.typeOf(put);
-    return type === null || fitsType(type, put.valueView()) ? null : type;
+function mayRefuse({ types, folders }: Retyping, { key, value, hasLease }: HandPut): boolean {
+  const own = types.get(key);
+  if (own?.some((type) => !fitsType(type, value)) === true) return true;
+  return hasLease ? own !== undefined : folders.has(key) || foldersOf(key).some((folder) => types.has(folder));
+}
+
+/** The records of `index`, with other values. */
+function withValues(index: TypeIndex, valueOf: RecordedKeys["valueOf"]): RecordedKeys {
+  return {
+    recordOf: (key) => index.recordOf(key),
+    recordsBelow: (key) => index.recordsBelow(key),
+    keysBelow: (key) => index.keysBelow(key),
+    isAboveDeployments: (key) => index.isAboveDeployments(key),
+    valueOf,
   };
 }
 
-/** The first put by hand for which `find` gives a type. Conditions are ignored, and both branches of a transaction count. */
-function findMisfit(commands: Uint8Array, index: TypeIndex, find: MisfitFinder): Misfit | null {
+/** The keys of the puts that are refused, or would be if an earlier write had stored a recorded key; null for none. */
+function contestedKeys(commands: Uint8Array, index: TypeIndex): readonly string[] | null {
+  let keys: string[] | null = null;
+  findIn(commands, index, (cursor) => {
+    if (!index.mayConcern(cursor)) return null;
+    const put = handPutOf(cursor);
+    const worst = withValues(index, (key) => (index.recordOf(key) === null ? index.valueOf(key) : anyValue));
+    if (misfitOf(put, worst) !== null) (keys ??= []).push(put.key);
+    return null;
+  });
+  return keys;
+}
+
+function refusalIn(commands: Uint8Array, index: TypeIndex): Refusal | null {
+  return findIn(commands, index, (cursor, isDeleted) => {
+    if (!index.mayConcern(cursor)) return null;
+    const put = handPutOf(cursor);
+    const keys = isDeleted === null ? index : withValues(index, (key) => (isDeleted(key) ? null : index.valueOf(key)));
+    const misfit = misfitOf(put, keys);
+    return misfit && { key: put.key, misfit };
+  });
+}
+
+/** The first result of `find` for a put by hand. Conditions are ignored, and both branches of a transaction count. */
+function findIn<Found>(commands: Uint8Array, index: TypeIndex, find: Finder<Found>): Found | null {
   for (const command = new CommandCursor(commands); command.next();) {
     if (command.annotation?.isDeployment === true) continue;
-    let misfit: Misfit | null = null;
-    if (command.kind === "put") {
-      const type = find(command);
-      if (type !== null) return { key: command.keyView(), type };
-    } else if (command.kind === "txn") {
+    let found: Found | null = null;
+    if (command.kind === "put") found = find(command, null);
+    else if (command.kind === "txn") {
       const txn = decodeTxn(command.body());
-      misfit = misfitOfBranch(txn.then, index, find) ?? misfitOfBranch(txn.else, index, find);
+      found = findInBranch(txn.then, index, find) ?? findInBranch(txn.else, index, find);
     } else if (command.kind === "once") {
-      misfit = findMisfit(readOnce(command.body()).commands, index, find);
+      found = findIn(readOnce(command.body()).commands, index, find);
       // The retry of an applied request must get its result.
-      if (misfit !== null && !index.isNewRequest(decodeOnce(command.body()))) misfit = null;
+      if (found !== null && !index.isNewRequest(decodeOnce(command.body()))) found = null;
     }
-    if (misfit !== null) return misfit;
+    if (found !== null) return found;
   }
   return null;
 }
 
 /** A deployment is not checked, and neither is a key whose type the branch sets. */
-function misfitOfBranch(branch: Uint8Array, index: TypeIndex, find: MisfitFinder): Misfit | null {
-  if (findMisfit(branch, index, find) === null) return null;
+function findInBranch<Found>(branch: Uint8Array, index: TypeIndex, find: Finder<Found>): Found | null {
   const named = new Set<string>();
   for (const operation = new CommandCursor(branch); operation.next();) {
     if (operation.kind === "deployment") return null;
     if (operation.kind === "types")
       for (const { key } of decode(typeChanges, operation.body())) named.add(keyText(key));
   }
-  return findMisfit(branch, index, (put) => (named.has(put.keyText()) ? null : find(put)));
+  let deletes: ((key: string) => boolean) | undefined;
+  const isDeleted = (key: string): boolean => (deletes ??= deletesOf(branch))(key);
+  return findIn(branch, index, (put, inner) =>
+    named.size > 0 && named.has(put.keyText()) ? null : find(put, inner ?? isDeleted),
+  );
+}
+
+function deletesOf(branch: Uint8Array): (key: string) => boolean {
+  const keys = new Set<string>();
+  const ranges: (readonly [string, string | null])[] = [];
+  for (const operation = new CommandCursor(branch); operation.next();) {
+    if (operation.kind === "delete") keys.add(operation.keyText());
+    else if (operation.kind === "deleteRange") ranges.push([operation.keyText(), operation.endText()]);
+  }
+  return (key) => keys.has(key) || ranges.some(([start, end]) => key >= start && (end === null || key < end));
 }
 
 /** Null if the commands change no type. The delete of a range sets none, but it clears types if there are any. */
-function typesSetBy(commands: Uint8Array, hasTypes: boolean): Retyping["types"] | null {
+function typesSetBy(commands: Uint8Array, hasTypes: boolean): Map<string, ValueType[]> | null {
   let types: Map<string, ValueType[]> | null = null;
   const visit = (command: CommandCursor): boolean => {
     if (command.kind === "txn") {

@@ -33,8 +33,14 @@ const BTree = defaultExport(sortedBtree);
 
 /** The cost of changing one record. */
 const changeCost = 4;
-/** The filter takes 32 KiB. With 5,000 records, 2% of the other keys pass it. */
+/** The filter takes 32 KiB. With 5,000 records, it mistakes 0.2% of the other keys and folders. */
 const filterBits = 18;
+const hashStart = 0x811c9dc5 | 0;
+const firstFactor = 0x9e3779b1 | 0;
+const secondFactor = 0x85ebca6b | 0;
+const slash = 0x2f;
+/** No byte, so the hash of a folder differs from that of a key. */
+const folderEnd = 0x100;
 
 export class KeyTypes {
   /** The encoded size of all versions with their keys. */
@@ -47,7 +53,7 @@ export class KeyTypes {
   /** An upper bound on the revisions of all versions. */
   private changedRevision = 0;
 
-  /** A bit for the hash of each key that has had a version since the table was last empty. Local to the node. */
+  /** Two bits for each key that has had a version since the table was last empty, and for its folders. Local to the node. */
   private filter: Uint8Array | null = null;
 
   /** The number of keys that have a version. */
@@ -60,11 +66,25 @@ export class KeyTypes {
     return versionAt(this.newest.get(key) ?? null, revision)?.type ?? null;
   }
 
-  /** False for most keys without a record. Every put asks, so it creates no string and searches no tree. */
-  mayHave(bytes: Uint8Array, start: number, end: number): boolean {
-    if (this.filter === null) return false;
-    const bit = filterBitOf(bytes, start, end);
-    return ((this.filter[bit >> 3] ?? 0) & (1 << (bit & 7))) !== 0;
+  /** The current records of a range, in order. */
+  *currentIn(range: KeyRange): Generator<readonly [string, KeyType], void, void> {
+    for (const [key, { type }] of entriesIn(this.newest, range)) if (type !== null) yield [key, type];
+  }
+
+  /**
+   * False for most keys that have no record, and are neither above nor below a key with one. Every put asks, so it creates no
+   * string and searches no tree.
+   */
+  mayConcern(bytes: Uint8Array, start: number, end: number): boolean {
+    const { filter } = this;
+    if (filter === null) return false;
+    let hash = hashStart;
+    for (let at = start; at < end; at++) {
+      const byte = bytes[at] ?? 0;
+      if (byte === slash && filterHas(filter, hash)) return true;
+      hash = nextHash(hash, byte);
+    }
+    return filterHas(filter, hash) || filterHas(filter, nextHash(hash, folderEnd));
   }
 
   /** Applies the operation `types` at `revision`, the newest one. */
@@ -175,11 +195,7 @@ export class KeyTypes {
 
   private store(key: string, newest: TypeVersion | null): void {
     if (newest === null) this.newest.delete(key);
-    else if (this.newest.set(key, newest)) {
-      const bit = filterBitOf(keyBytes(key), 0, key.length);
-      this.filter ??= new Uint8Array(2 ** filterBits / 8);
-      this.filter[bit >> 3] = (this.filter[bit >> 3] ?? 0) | (1 << (bit & 7));
-    }
+    else if (this.newest.set(key, newest)) addToFilter((this.filter ??= new Uint8Array(2 ** filterBits / 8)), key);
     if (this.size === 0) this.filter = null;
     if ((newest?.older ?? null) === null) this.superseded.delete(key);
     else this.superseded.add(key);
@@ -199,11 +215,35 @@ export class KeyTypes {
   }
 }
 
-/** The high bits of FNV-1a, after a multiplication that spreads the last byte. */
-function filterBitOf(bytes: Uint8Array, start: number, end: number): number {
-  let hash = 0x811c9dc5;
-  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] ?? 0), 0x1000193);
-  return Math.imul(hash, 0x9e3779b1) >>> (32 - filterBits);
+/** A step of FNV-1a. */
+function nextHash(hash: number, byte: number): number {
+  return Math.imul(hash ^ byte, 0x1000193);
+}
+
+/** The high bits, after a multiplication that spreads the last byte. */
+function filterBitOf(hash: number, factor: number): number {
+  return Math.imul(hash, factor) >>> (32 - filterBits);
+}
+
+function filterHas(filter: Uint8Array, hash: number): boolean {
+  return hasBit(filter, filterBitOf(hash, firstFactor)) && hasBit(filter, filterBitOf(hash, secondFactor));
+}
+
+function hasBit(filter: Uint8Array, bit: number): boolean {
+  return ((filter[bit >> 3] ?? 0) & (1 << (bit & 7))) !== 0;
+}
+
+function addToFilter(filter: Uint8Array, key: string): void {
+  const add = (hash: number): void => {
+    for (const bit of [filterBitOf(hash, firstFactor), filterBitOf(hash, secondFactor)])
+      filter[bit >> 3] = (filter[bit >> 3] ?? 0) | (1 << (bit & 7));
+  };
+  let hash = hashStart;
+  for (let at = 0; at < key.length; at++) {
+    if (key.charCodeAt(at) === slash) add(nextHash(hash, folderEnd));
+    hash = nextHash(hash, key.charCodeAt(at));
+  }
+  add(hash);
 }
 
 /** From `newest` to the oldest. */

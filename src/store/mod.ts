@@ -41,7 +41,7 @@ export type { CorruptValue } from "./corrupt_values.ts";
 export type { ImportedLease, ImportedVersion } from "./imported_state.ts";
 export type { LeaseClock } from "./lease_queries.ts";
 export type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
-export type { TypeIndex } from "./state_machine.ts";
+export type { TypeIndex } from "./type_index.ts";
 export type { LongRead } from "./long_read.ts";
 export { ValueCache, type ValueLoad, type ValueStorage } from "./memory/mod.ts";
 export { OrderCache } from "./order_cache.ts";

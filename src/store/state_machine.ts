@@ -6,7 +6,6 @@ import type { CorruptError } from "../lib/errors.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import type { ImageSink, ImageSource, PendingQuery } from "../driver/mod.ts";
-import type { ValueType } from "../lib/value_types.ts";
 import type { Waiting } from "../lib/waiting.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
@@ -15,7 +14,8 @@ import type { ReadStatus, ReadOptions } from "./query_executor.ts";
 import type { Records } from "./records.ts";
 import type { ValueLoad } from "./memory/mod.ts";
 import type { RevisionTimes } from "./revision_times.ts";
-import type { CommandCursor, OnceRequest, Settings } from "../wire/mod.ts";
+import type { TypeIndex } from "./type_index.ts";
+import type { Settings } from "../wire/mod.ts";
 import type { StoreFiles } from "./store_files.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Spaces } from "./spaces.ts";
@@ -186,13 +186,4 @@ export interface KeyValueStore {
   release(): void;
   /** Returns the store's share of the cache. Only open images and cursors may be used afterwards. */
   close(): void;
-}
-
-/** What a leader needs to check a put against the recorded types. */
-export interface TypeIndex {
-  readonly isEmpty: boolean;
-  /** The current type of the key of a put; null if the key has no record. */
-  typeOf(put: CommandCursor): ValueType | null;
-  /** False for a retry, which changes nothing. */
-  isNewRequest(request: OnceRequest): boolean;
 }

@@ -31,15 +31,7 @@ import type { LargeValues, ValueLoad, ValueStorage } from "./memory/mod.ts";
 import { StoreFiles } from "./store_files.ts";
 import { bytesReadBy, prefetchValues } from "./value_prefetch.ts";
 import { LongRead } from "./long_read.ts";
-import type {
-  ImageSink,
-  ImageSource,
-  ReadStatus,
-  ReadOptions,
-  KeyValueStore,
-  StoreMemory,
-  TypeIndex,
-} from "./state_machine.ts";
+import type { ImageSink, ImageSource, ReadStatus, ReadOptions, KeyValueStore, StoreMemory } from "./state_machine.ts";
 import { PriorStore, summarizeStore, type StoreSummary } from "./prior_store.ts";
 import { type CursorRange, RangeCursor } from "./range_cursor.ts";
 import { QueryExecutor, type ReadSource } from "./query_executor.ts";
@@ -50,6 +42,7 @@ import { sealIn } from "./seal.ts";
 import { revisionBefore } from "./skipped_revisions.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
+import { TypeIndex } from "./type_index.ts";
 import { commandCost, WorkBudget } from "./work.ts";
 import { mark } from "../lib/simulation.ts";
 import { responseBytesOf } from "./result_size.ts";
@@ -367,15 +360,7 @@ export class Store implements KeyValueStore {
   }
 
   get typeIndex(): TypeIndex {
-    const { keys, sessions } = this.state;
-    return {
-      isEmpty: keys.types.size === 0,
-      typeOf: (put) =>
-        keys.types.mayHave(put.commands, put.keyStart, put.keyEnd)
-          ? (keys.types.at(put.keyText())?.type ?? null)
-          : null,
-      isNewRequest: (request) => sessions.find(sessions.idOf(request)).kind === "new",
-    };
+    return new TypeIndex(this.state);
   }
 
   get leaseIndex(): LeaseIndex {

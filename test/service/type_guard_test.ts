@@ -35,7 +35,51 @@ test("a put is refused unless its value has the recorded type, and the error doe
       expect(JSON.stringify(error)).not.toContain("s3cret");
       await client.put(`app/${name}`, good);
     }
-    for (const key of ["app/name", "app/raw", "app/no", "app/other", "app/workers/"]) await client.put(key, "many");
+    for (const key of ["app/name", "app/raw", "app/no", "app/other"]) await client.put(key, "many");
+  }));
+
+test("a value cannot have keys below it, and a mapping cannot have a value, until the other key is deleted", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.apply("all/app/", { db: { host: "a" }, workers: 4, none: null, routes: { "/a": 1, "/a/b": 2 } });
+    const put = (name, value = "8", options = {}) => outcomeOf(client.put(`all/app/${name}`, value, options));
+    expect((await rejection(client.put("all/app/db", "b"))).message).toContain("with keys such as all/app/db/host");
+    expect((await rejection(client.put("all/app/workers/a/b", "8"))).message).toContain("all/app/workers is a value");
+    for (const name of ["none/a", "routes//a", "routes//a/b", "routes//a/c"]) expect(await put(name)).toBe("ok");
+    expect([await put("none"), await put("workers/", "")]).toEqual(["wrong_type", "ok"]);
+    expect(await put("workers/alive", "yes", { ttlMs: 1000 })).toBe("ok");
+    // These keys are in no deployed document, and do not block its keys.
+    for (const key of ["all", "all/app", "all/app/db/host"]) await client.put(key, "x");
+    await client.txn({ then: [{ put: "all/app/db", value: "b" }, { delete: "all/app/db/host" }] });
+    expect(await put("db/host")).toBe("wrong_type");
+    const calls = [client.delete("all/app/workers"), client.put("all/app/workers/max", "8")];
+    expect(await Promise.all(calls.map(outcomeOf))).toEqual(["ok", "ok"]);
+    expect(await put("workers")).toBe("wrong_type");
+  }));
+
+test.each([
+  ["app/db", "app/db/host"],
+  ["app/db/host", "app/db"],
+])("a proposed put of %s refuses one of %s", (first, second) =>
+  inVirtualTime({ writeMs: 20 }, async ({ client, leader, world }) => {
+    await client.apply("app/", { db: { host: "a" }, b: 1 });
+    await client.delete("app/db/host");
+    using other = connect({ endpoints: [leader.endpoint] });
+    await other.revision();
+    const lastIndex = (): number => leader.node.inspect(0).log.lastIndex;
+    const [before, put] = [lastIndex(), client.put(first, "x")];
+    while (lastIndex() === before) await world.sleep(0.5);
+    expect(await outcomeOf(other.put(second, "y"))).toBe("wrong_type");
+    await put;
+  }),
+);
+
+test("a recorded key takes no lease while it exists without one", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.apply("app/", values);
+    const error = await rejection(client.put("app/name", "y", { ttlMs: 1000 }));
+    expect(error).toMatchObject({ ...refusal, message: expect.stringContaining("a lease would remove it") });
+    await client.delete("app/name");
+    for (const key of ["app/name", "app/name", "app/no", "app/other"]) await client.put(key, "y", { ttlMs: 9000 });
   }));
 
 test("a type outlasts the delete of its key, but neither the delete of the prefix nor an apply of another type", () =>

@@ -20,14 +20,16 @@ import {
   numbered,
   previousNumber,
 } from "../../../src/client/keys/deployments.ts";
-import { readDeployments } from "../../../src/client/keys/types.ts";
+import { readDeployments, readTypes } from "../../../src/client/keys/types.ts";
 import { commandsIn } from "../../../src/lib/connected_command.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { nullIfFailed, ProaError } from "../../../src/lib/errors.ts";
 import { compareBytes, prefixEnd, successor } from "../../../src/lib/key_order.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { quoteLine, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import type { KeyRange } from "../../../src/wire/mod.ts";
+import type { Client } from "../../../src/client/client.ts";
+import { sameKeyType } from "../../../src/lib/value_types.ts";
+import { type KeyRange, keyText } from "../../../src/wire/mod.ts";
 import { authorText, messageText } from "./writers.ts";
 
 export type HistoryRequest = WithPrefix<RequestOf<"kv history">>;
@@ -73,11 +75,12 @@ export async function printRevisions(
   const isGrouped = request.diff || isTerminal;
   const collected: object[] = [];
   const undoOf = undoCommands(context);
+  using client = libraryClient(context);
   let count = 0;
   let hasMessages = false;
   let marks: ReadonlyMap<number, Mark> | undefined;
   for await (const revisions of revisionsOf(request, filters, listing, context)) {
-    marks ??= await marksOf(request, context); // after the first page, so no listed deployment is newer
+    marks ??= await marksOf(request, client); // after the first page, so no listed deployment is newer
     const texts: string[] = [];
     for (const entry of revisions) {
       const { revision, deployment } = entry;
@@ -93,9 +96,15 @@ export async function printRevisions(
       else {
         // At a terminal, one command shows the form of all.
         const shown = !isTerminal ? await undo() : isFirst ? (restoreCommand(mark, context) ?? (await undo())) : null;
+        const changes = request.diff ? await typedChanges(entry, request, client) : entry.events.map(changeOf);
         texts.push(
           (isFirst ? "" : "\n") +
-            groupText(entry, { label: mark && markText(mark, request), undo: shown }, request.diff, context),
+            groupText(
+              { ...entry, changes },
+              { label: mark && markText(mark, request), undo: shown },
+              request.diff,
+              context,
+            ),
         );
       }
     }
@@ -115,8 +124,7 @@ export async function printRevisions(
   return { count, compactedRevision };
 }
 
-async function marksOf(request: HistoryRequest, context: Context): Promise<ReadonlyMap<number, Mark>> {
-  using client = libraryClient(context);
+async function marksOf(request: HistoryRequest, client: Client): Promise<ReadonlyMap<number, Mark>> {
   const prefixes = await readDeployments(client, rangeOf(request), { consistency: request.consistency });
   const statuses = new Map(listDeployments(prefixes).map(({ revision, status }) => [revision, status]));
   const marks = new Map<number, Mark>();
@@ -275,17 +283,40 @@ async function reachesCompacted(
 
 /** Times are local, in a form that `--at` accepts. */
 function groupText(
-  { revision, time, author, message, events }: Revision,
+  { revision, time, author, message, changes }: Revision & { readonly changes: readonly Change[] },
   { label, undo }: { readonly label: string | undefined; readonly undo: string | null },
   withValues: boolean,
   { output }: Context,
 ): string {
   const when = time === undefined ? "time unknown" : localTimeText(Date.parse(time));
   const head = `revision ${revision}  ${when}  ${authorText(author)}${message === undefined ? "" : `  ${messageText(message)}`}`;
-  const changes = events.map((event) => changeText(changeOf(event), { output, keysOnly: !withValues }));
+  const lines = changes.map((change) => changeText(change, { output, keysOnly: !withValues }));
   const title = label === undefined ? "" : `${output.paint("bold", label)}\n`;
   const end = undo === null ? "" : `${output.paint("dim", `undo: ${undo}`)}\n`;
-  return `${title}${output.paint("yellow", head)}\n${changes.join("")}${end}`;
+  return `${title}${output.paint("yellow", head)}\n${lines.join("")}${end}`;
+}
+
+/** If a revision writes the same value again, the cause may be a change of its type. */
+async function typedChanges(
+  { revision, events }: Revision,
+  request: HistoryRequest,
+  client: Client,
+): Promise<Change[]> {
+  const changes = events.map(changeOf);
+  const same = changes.filter(({ before, after }) => before && after && compareBytes(before.value, after.value) === 0);
+  const keys = same.map(({ key }) => key).sort(compareBytes);
+  const [start, last] = [keys[0], keys.at(-1)];
+  if (start === undefined || last === undefined) return changes;
+  const typesAt = (at: number) =>
+    readTypes(client, { start, end: successor(last) }, { revision: at }, { consistency: request.consistency }).catch(
+      nullIfFailed,
+    );
+  const [older, newer] = await Promise.all([typesAt(revision - 1), typesAt(revision)]);
+  return changes.map((change) => {
+    const [before = null, after = null] = [older, newer].map((read) => read?.types?.get(keyText(change.key)));
+    const isRetyped = newer !== null && before !== null && before.type !== "null" && !sameKeyType(before, after);
+    return isRetyped ? { ...change, types: { before, after } } : change;
+  });
 }
 
 /** Without values, `before` only shows whether the key existed. */

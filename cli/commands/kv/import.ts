@@ -33,6 +33,7 @@ import {
   readAll,
   underPrefix,
 } from "./import_source.ts";
+import { ImportTypes } from "./import_types.ts";
 import type { ImportWrites } from "./import_writes.ts";
 import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { blankRefusal, noDeletions, noteOmittedNames, omissionRefusal } from "./omitted_names.ts";
@@ -94,6 +95,9 @@ export async function importSource(
   });
   if (request.dryRun) await showDryRun(input, plan, request, context);
   if (plan instanceof ProaError) return noteOmittedNames(opened, noDeletions, context);
+  const types = await ImportTypes.read(client, request.prefix);
+  // Without --delete, an import also sends the pairs that change nothing.
+  await types.check(request.delete ? plan.writes : input.pairs, plan.extra);
   const deletions = { prefix: prefixBytes(deletePrefix ?? "", "import"), keys: plan.extra.map(({ key }) => key) };
   const allowsShrink = request.allowShrink || input.pairs.every(isSkipped);
   const refusal =
@@ -103,7 +107,7 @@ export async function importSource(
     unwritableRefusal(plan.outdated);
   if (refusal !== null) throw refusalError("import", refusal, plan.revision);
   noteOmittedNames(opened, deletions, context);
-  if (!request.dryRun) await synchronize(client, { ...request, ...input, plan }, writes, context);
+  if (!request.dryRun) await synchronize(client, { ...request, ...input, plan, types }, writes, context);
 }
 
 /** Before keys are deleted. Throws USAGE. */
@@ -159,20 +163,25 @@ function allowsUncomparedRun({ code, exit }: ProaError): boolean {
   return exit === exitOfCode.UNREACHABLE || code === "FORBIDDEN";
 }
 
-/** Makes the prefix equal to the input. Writes only the differences, and deletes last. Keeps a key that has changed meanwhile. */
+/** Makes the prefix equal to the input. Writes only the differences, and deletes last unless a key is in their way. Keeps a key that has changed meanwhile. */
 async function synchronize(
   client: Client,
-  request: ImportRequest & ImportInput & { readonly plan: Plan },
+  request: ImportRequest & ImportInput & { readonly plan: Plan; readonly types: ImportTypes },
   writes: ImportWrites,
   context: Context,
 ): Promise<void> {
-  const { pairs, form, plan, prefix = "" } = request;
-  const progress = await run({ form, titleLines: 0, pairs: () => batchesOf(plan.writes) }, request, writes, context);
+  const { pairs, form, plan, types, prefix = "" } = request;
   const deleted: Uint8Array[] = [];
   const kept: Uint8Array[] = [];
-  const additions = plan.extra.map((after) => ({ key: after.key, before: null, after }));
-  for await (const { key, outcome } of revertInBatches(revertStoreOf(client, {}, {}, writes.sent), additions))
-    (outcome === "conflict" ? kept : deleted).push(key);
+  const remove = async (items: readonly KeyValue[]): Promise<void> => {
+    const additions = items.map((after) => ({ key: after.key, before: null, after }));
+    for await (const { key, outcome } of revertInBatches(revertStoreOf(client, {}, {}, writes.sent), additions))
+      (outcome === "conflict" ? kept : deleted).push(key);
+  };
+  const obstacles = new Set(types.obstacles(plan.writes, plan.extra));
+  await remove([...obstacles]);
+  const progress = await run({ form, titleLines: 0, pairs: () => batchesOf(plan.writes) }, request, writes, context);
+  await remove(plan.extra.filter((item) => !obstacles.has(item)));
   progress.revision = await client.revision();
   report({ ...progress, skipped: pairs.length - progress.imported, deleted: deleted.length }, context);
   if (plan.changes.length > 0) printUndo({ prefix }, { from: plan.revision, until: progress.revision }, context);
@@ -210,6 +219,7 @@ async function run(source: Source, request: ImportRequest, writes: ImportWrites,
   const progress: Progress = { imported: 0, skipped: 0, dropped: countDropped([]), revision: null, outdated: [] };
   const repeated = new RepeatedKeys();
   using client = libraryClient(context);
+  let types: ImportTypes | undefined;
   for await (const pairs of source.pairs()) {
     repeated.add(pairs);
     const refusal = request.delete ? null : await blankRefusalIn(client, pairs, request);
@@ -219,9 +229,11 @@ async function run(source: Source, request: ImportRequest, writes: ImportWrites,
         reason: refusal.reason,
         applied: "no",
       });
-    for (const part of splitAtDuplicates(pairs)) {
-      for (const items of runsOf(part.map((pair) => itemOf(pair, request))))
-        warnOfLargeValues(await write(client, items, writes, progress), context);
+    const parts = [...splitAtDuplicates(pairs)].map((part) => part.map((pair) => itemOf(pair, request)));
+    if (!request.delete && pairs.length > 0)
+      await (types ??= await ImportTypes.read(client, request.prefix)).check(parts.flat());
+    for (const part of parts) {
+      for (const items of runsOf(part)) warnOfLargeValues(await write(client, items, writes, progress), context);
     }
   }
   if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);

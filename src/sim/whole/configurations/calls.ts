@@ -24,9 +24,10 @@ import {
   drawDocument,
   drawText,
   drawVariant,
-  fits,
+  isRefused,
   outerPrefix,
   prefixes,
+  probedKeys,
   textsAt,
   textsOf,
 } from "./documents.ts";
@@ -167,7 +168,7 @@ export function listCall(draw: Draws, prefix = draw.of(prefixes)): Call {
   });
 }
 
-type CallName = "apply" | "rollback" | "list" | "HTTP list" | "types" | "put" | "delete" | "typed read";
+type CallName = "apply" | "rollback" | "list" | "HTTP list" | "types" | "put" | "probe" | "delete" | "typed read";
 
 /** The calls of the native protocols. */
 export const configurationCalls: Readonly<Record<CallName, CallDraw>> = {
@@ -225,7 +226,7 @@ export const configurationCalls: Readonly<Record<CallName, CallDraw>> = {
     const key = draw.of(documentKeys);
     const { text, stored } = drawText(draw);
     const expect = (store: ReferenceStore): object => {
-      if (!fits(store.typesAt(spanOfPrefix(key)).get(key)?.type, text)) return { error: "INVALID_REQUEST" };
+      if (isRefused(store, { key, text, hasLease: false })) return { error: "INVALID_REQUEST" };
       return { revision: store.execute({ kind: "put", key, ...stored, ifRevision: null, ...noLease }).revision };
     };
     const checks = { needs: rootOnly, expect };
@@ -238,6 +239,20 @@ export const configurationCalls: Readonly<Record<CallName, CallDraw>> = {
       send: (client, limits) =>
         isTxn ? client.txn({ then: [{ put: key, value: text }] }, limits) : client.put(key, text, limits),
       ...checks,
+    });
+  },
+  /** A put whose condition never holds gets the verdict too, and leaves no keys that form no document. */
+  probe(draw) {
+    const key = draw.of(probedKeys);
+    const { text } = drawText(draw);
+    const hasLease = draw.chance(0.4);
+    const put = { put: key, value: text, ...(hasLease && { ttlMs: 1000 }) };
+    return callOf(draw, "put that changes nothing", {
+      input: { key, text, hasLease },
+      send: (client, limits) => client.txn({ if: [{ key: "cfg/never", modRevision: 1 }], then: [put] }, limits),
+      needs: rootOnly,
+      expect: (store) =>
+        isRefused(store, { key, text, hasLease }) ? { error: "INVALID_REQUEST" } : { succeeded: false },
     });
   },
   delete(draw) {

@@ -37,7 +37,7 @@ export class ConfigurationClients {
 
   start(): void {
     const { cluster, random } = this;
-    const { apply, rollback, list, put, delete: remove, "typed read": read } = configurationCalls;
+    const { apply, rollback, list, put, probe, delete: remove, "typed read": read } = configurationCalls;
     const pauseMs = pick(random, [60, 150, 300]);
     this.keepCalling("pipeline", [apply, apply, apply, rollback], pauseMs);
     if (happens(random, 0.3)) this.keepCalling("second pipeline", [apply, rollback], 2 * pauseMs);
@@ -46,6 +46,7 @@ export class ConfigurationClients {
       this.repeat(session, 2 * pauseMs, () => applyAndUndo(session));
     }
     this.keepCalling("editor", [put, put, put, remove], 2 * pauseMs);
+    this.keepCalling("careless editor", [probe], 2 * pauseMs);
     this.keepCalling("etcd editor", Object.values(etcdConfigurationCalls), 3 * pauseMs);
     this.keepCalling(
       "auditor",

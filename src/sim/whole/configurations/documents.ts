@@ -15,6 +15,11 @@ export const innerPrefix = "cfg/db/";
 export const prefixes = [outerPrefix, innerPrefix];
 /** Every key that a document can have. */
 export const documentKeys = ["workers", "a/b", "db/port", "db/tls", "db/x/y"].map((name) => outerPrefix + name);
+/** With keys above and below those. Each lies inside every prefix that can contain its neighbors. */
+export const probedKeys = [
+  ...documentKeys,
+  ...["a", "db/x", "workers/max", "db/tls/on"].map((name) => outerPrefix + name),
+];
 
 /** The reference store knows the bytes of a value only if it has at most four. */
 const longTexts = ["false"];
@@ -45,8 +50,24 @@ export function drawText(draw: Draws): { readonly text: string; readonly stored:
   return { text, stored: namedValue(keyBytes(text)) };
 }
 
+/** Whether the leader refuses a put by hand to one of {@link probedKeys}: an independent model of src/lib/misfits.ts. */
+export function isRefused(
+  store: ReferenceStore,
+  { key, text, hasLease }: { readonly key: string; readonly text: string; readonly hasLease: boolean },
+): boolean {
+  const types = store.typesAt(spanOfPrefix(outerPrefix));
+  const texts = textsAt(store, outerPrefix);
+  if (!fits(types.get(key)?.type, text)) return true;
+  if (hasLease) return types.has(key) && key in texts;
+  const parent = key.slice(0, key.lastIndexOf("/"));
+  if (types.has(parent) && parent in texts) return texts[parent] !== "{}" || types.get(parent)?.type === "string";
+  const isMember = (other: string): boolean =>
+    other.startsWith(`${key}/`) && types.get(other)?.slashes.includes(0) === false;
+  return text !== "{}" && Object.keys(texts).some(isMember);
+}
+
 /** Whether a write by hand may store one of the texts of {@link drawText}. */
-export function fits(type: ValueType | undefined, text: string): boolean {
+function fits(type: ValueType | undefined, text: string): boolean {
   const patterns: Partial<Record<ValueType, RegExp>> = {
     number: /^\d+$/,
     boolean: /^(true|false)$/,

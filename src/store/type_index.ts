@@ -1,0 +1,70 @@
+/** What a leader needs to check a put against the recorded types. */
+import { prefixEnd } from "../lib/key_order.ts";
+import { anyValue, type RecordedKeys } from "../lib/misfits.ts";
+import type { KeyType } from "../lib/value_types.ts";
+import { type CommandCursor, keyBytes, type KeyRange, keyText, type OnceRequest } from "../wire/mod.ts";
+import { noRow } from "./memory/mod.ts";
+import type { StoreState } from "./store_state.ts";
+
+export class TypeIndex implements RecordedKeys {
+  constructor(private readonly state: Pick<StoreState, "keys" | "sessions">) {}
+
+  get isEmpty(): boolean {
+    return this.state.keys.types.size === 0;
+  }
+
+  /** False for most puts whose key has no record, and is neither above nor below a key with one. */
+  mayConcern(put: CommandCursor): boolean {
+    return this.state.keys.types.mayConcern(put.commands, put.keyStart, put.keyEnd);
+  }
+
+  /** False for a retry, which changes nothing. */
+  isNewRequest(request: OnceRequest): boolean {
+    const { sessions } = this.state;
+    return sessions.find(sessions.idOf(request)).kind === "new";
+  }
+
+  recordOf(key: string): KeyType | null {
+    return this.state.keys.types.at(key);
+  }
+
+  recordsBelow(key: string): Iterable<readonly [string, KeyType]> {
+    return this.state.keys.types.currentIn(rangeBelow(key));
+  }
+
+  /** A large value may be only on disk, and the rule needs just the small ones. */
+  valueOf(key: string): Uint8Array | null {
+    const { keys } = this.state;
+    const row = keys.find(keyBytes(key));
+    if (row === noRow || keys.versions.metadata(row).lease !== 0) return null;
+    const isAtHand = keys.versions.largeBytes(row) === 0 && keys.versions.absentChecksum(row) === null;
+    return isAtHand ? keys.versions.value(row).slice() : anyValue;
+  }
+
+  *keysBelow(key: string): Iterable<string> {
+    const { keys } = this.state;
+    const { end } = rangeBelow(key);
+    for (let start = `${key}/`; ;) {
+      const found: string[] = [];
+      keys.scan({ start: keyBytes(start), end }, (one) => found.push(keyText(keys.table.bytes(one))) < pageKeys);
+      yield* found;
+      if (found.length < pageKeys) return;
+      start = `${found.at(-1)}\0`;
+    }
+  }
+
+  isAboveDeployments(key: string): boolean {
+    const { past } = this.state.keys;
+    return (
+      !past.covers(keyBytes(key)) &&
+      past.deploymentsOf(rangeBelow(key)).some(({ prefix }) => prefix.length > key.length)
+    );
+  }
+}
+
+const pageKeys = 64;
+
+function rangeBelow(key: string): KeyRange {
+  const start = keyBytes(`${key}/`);
+  return { start, end: prefixEnd(start) };
+}
