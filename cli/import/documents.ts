@@ -7,28 +7,13 @@ import { badDocument, type FlatDocument } from "./tree.ts";
 import { unlessFailed } from "../../src/lib/errors.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
 import { keyText } from "../../src/wire/mod.ts";
-import type { DocumentFormat, Source } from "./formats.ts";
+import type { DocumentFormat, DocumentOptions, Source } from "./formats.ts";
 import { runInterruptibly } from "../process/stop_signals.ts";
 
 export { documentBytesMax } from "./expanded_size.ts";
 
 /** Bytes that suggest another encoding: NUL, the extra characters of Windows-1252, or a UTF-8 sequence. */
 const notLatin1 = /[\0\x80-\x9f]|[\xc2-\xdf][\xa0-\xbf]|[\xe0-\xef][\xa0-\xbf]{2}/;
-
-export interface DocumentOptions {
-  /** The path of the file. */
-  readonly file?: string;
-  /** Reads JSON as a nested document, and never looks for the output of another tool in JSON or YAML. */
-  readonly flatten?: boolean;
-  /** The number or name of one document in a YAML stream, or the number of one Spring profile. */
-  readonly document?: string | undefined;
-  /** Whether the types of the values are stored, so that a doubt about a type is a doubt about the format. */
-  readonly recordsTypes?: boolean;
-  /** Set for one of several layers. If the layer has only one document, the reader ignores `document`, and says so here. */
-  readonly layer?: { hasIgnoredDocument: boolean } | undefined;
-  /** Shared by the layers of an apply. */
-  readonly budget?: Budget | undefined;
-}
 
 /** "sections" is TOML or INI, as the content decides. Throws USAGE and TOO_LARGE. */
 export async function documentSource(

@@ -1,4 +1,5 @@
 /** The formats of an import, and what the reader of each provides. */
+import type { Budget } from "./expanded_size.ts";
 import type { Gap, Pair } from "./pair.ts";
 import type { KeyType } from "../../src/lib/value_types.ts";
 
@@ -8,6 +9,21 @@ export type ImportFormat = JsonFormat | DocumentFormat | "csv" | "tsv" | "env" |
 
 /** What the name of a file can say. `json` and `jsonl` may hold the records of any store. */
 export type NamedFormat = ImportFormat | "jsonl";
+
+export interface DocumentOptions {
+  /** The path of the file. */
+  readonly file?: string;
+  /** Reads JSON as a nested document, and never looks for the output of another tool in JSON or YAML. */
+  readonly flatten?: boolean;
+  /** The number or name of one document in a YAML stream, or the number of one Spring profile. */
+  readonly document?: string | undefined;
+  /** Whether the types of the values are stored, so that a doubt about a type is a doubt about the format. */
+  readonly recordsTypes?: boolean;
+  /** Set for one of several layers. If the layer has only one document, the reader ignores `document`, and says so here. */
+  readonly layer?: { hasIgnoredDocument: boolean } | undefined;
+  /** Shared by the layers of an apply. */
+  readonly budget?: Budget | undefined;
+}
 
 /** An input whose format is known. */
 export interface Source {

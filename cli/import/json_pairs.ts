@@ -3,7 +3,6 @@
  * keys.
  */
 import { formatOfFileName } from "./detection.ts";
-import type { DocumentOptions } from "./documents.ts";
 import { ExportFrame } from "./export_frame.ts";
 import { parseStrict, parseWithComments, readNestedJson, parseKeepingDigits } from "./json_text.ts";
 import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
@@ -12,7 +11,7 @@ import { badLine, isKnownField, leasedPair, pairOf, type Gap, type Pair } from "
 import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, bytesOfJson, percentDecode, utf8Text } from "../../src/lib/key_text.ts";
 import { firstInvalidLine, notUtf8 } from "../../src/lib/text_encoding.ts";
-import type { JsonFormat, NamedFormat, Source } from "./formats.ts";
+import type { DocumentOptions, JsonFormat, NamedFormat, Source } from "./formats.ts";
 import { valueText } from "./tree.ts";
 import type { KeyType } from "../../src/lib/value_types.ts";
 import { runInterruptibly } from "../process/stop_signals.ts";

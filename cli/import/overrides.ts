@@ -31,8 +31,7 @@ const nestingSeparator = /\/|(\[\d+\]|(?:[.:]|__)(?=\d\d?(?!\d)))|[.:]|__|(?<=[A
 const innerSeparator = /([^-_.:/])(?:\]$|(?!(?<=\d).\d)(?:__|\]?[-_.:/[])(?=[^-_.:/]))/g;
 /** The longer names that mean a part of a name with that role. `log.level` is no part of the value `log`. */
 const entered: Partial<Record<Role, Role[]>> = { mapping: ["path", "item"], list: ["path", "item"], value: ["item"] };
-const listHint = "write the whole list under one name, from its first item";
-const spellingHint = "the names differ only in case or separators; spell them alike, and nest by a mapping or a slash";
+const hint = "use the same case and separators in both, nest by a mapping or a slash, and write a list whole";
 
 /** The name of the list, if `path` is an item such as `hosts[0]`, or is below one. */
 export function listOf(path: string): string | null {
@@ -51,9 +50,8 @@ export function rejectMissedOverrides(settings: readonly Setting[], kept: Readon
   for (const setting of settings)
     for (const [text, role] of spellingsOf(setting)) {
       const alike = names.getOrInsert(text.replaceAll(innerSeparator, "$1").toLowerCase(), []);
-      const found = alike.find((other) => other.text === text && other.role === role);
-      const spelling = found ?? { text, role, layers: [], kept: null };
-      if (found === undefined) alike.push(spelling);
+      let spelling = alike.find((other) => other.text === text && other.role === role);
+      if (spelling === undefined) alike.push((spelling = { text, role, layers: [], kept: null }));
       if (spelling.layers.at(-1) !== setting.layer) spelling.layers.push(setting.layer);
       if (!kept.has(setting)) continue;
       spelling.kept ??= setting;
@@ -66,8 +64,7 @@ export function rejectMissedOverrides(settings: readonly Setting[], kept: Readon
         // A layer that has both spellings means two names.
         if (one.kept === null || other.kept === null || one.layers.some((at) => other.layers.includes(at))) continue;
         const isMissed = one.text === other.text ? entered[one.role]?.includes(other.role) : one.role !== "path";
-        const isItem = one.role === "item" || other.role === "item";
-        if (isMissed === true) throw missedOverride(one.kept, other.kept, isItem ? listHint : spellingHint);
+        if (isMissed === true) throw missedOverride(one.kept, other.kept);
       }
 }
 
@@ -78,7 +75,7 @@ function* spellingsOf({ path, type }: Setting): Generator<readonly [string, Role
   yield [path, type?.type === "mapping" || type?.type === "list" || type?.type === "null" ? type.type : "value"];
 }
 
-export function missedOverride(one: Setting, other: Setting, hint = listHint): ProaError {
+export function missedOverride(one: Setting, other: Setting): ProaError {
   const [earlier, later] = [one, other]
     .sort((a, b) => a.layer - b.layer)
     .map(({ key, layer }) => `${withoutCredentials(displayKey(key))} of input ${layer + 1}`);

@@ -1,7 +1,7 @@
 /** Reads Java properties. */
 // Bun wraps a dynamic import of CommonJS in `(m) => helper(m.default)`, and its minifier may also name the helper `m`.
 import properties from "dot-properties";
-import type { DocumentOptions } from "./documents.ts";
+import type { DocumentOptions } from "./formats.ts";
 import { badLine, pairOf, type Pair } from "./pair.ts";
 import type { FlatDocument } from "./tree.ts";
 

@@ -1,5 +1,5 @@
 /** Opens the input of an import. --from or the file name decides the format, and the first lines only if neither does. */
-import type { ImportFormat, Source } from "./formats.ts";
+import type { DocumentOptions, ImportFormat, Source } from "./formats.ts";
 import { formatOfFileName, isIniOrToml, isJson, isJsonFormat, withoutSuffixes } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import { JsonSource } from "./json_pairs.ts";
@@ -19,7 +19,7 @@ import { decodeChunks } from "../input/text_chunks.ts";
 import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
-import { documentSource, type DocumentOptions } from "./documents.ts";
+import { documentSource } from "./documents.ts";
 import { quotable, withoutCredentials } from "../../src/lib/secrets.ts";
 
 type Chunks = AsyncGenerator<Uint8Array, void, void>;
@@ -45,19 +45,18 @@ export async function sourceOf(
   explicitFormat: ImportFormat | null,
   given: SourceOptions = {},
 ): Promise<Source> {
-  const options = { ...given, file: withoutSuffixes(given.file ?? "-") };
-  const { file, flatten = false } = options;
+  const options = { flatten: false, ...given, file: withoutSuffixes(given.file ?? "-") };
   const { head, all } = await peekHead(chunks);
   const text = new TextDecoder().decode(head);
   if (options.ifEmpty !== undefined && head.length < headBytes && text.trim() === "") throw options.ifEmpty;
   const lines = text.split(/[\r\n]+/).filter((line) => !/^\s*(?:#|$)/.test(line));
   const [first = ""] = lines;
   if (first.startsWith("```")) throw badLine(1, "the input is in a Markdown code fence", "remove the lines with ```");
-  const from = explicitFormat ?? formatOfFileName(file) ?? (isIniOrToml(lines) ? "sections" : null);
+  const from = explicitFormat ?? formatOfFileName(options.file) ?? (isIniOrToml(lines) ? "sections" : null);
   if (from === "yaml" || from === "toml" || from === "ini" || from === "sections" || from === "properties")
     return documentSource(all, from, options);
   if (from === null ? isJson(text) : isJsonFormat(from)) {
-    if (flatten && (explicitFormat ?? "json") === "json") return documentSource(all, "json", options);
+    if (options.flatten && (explicitFormat ?? "json") === "json") return documentSource(all, "json", options);
     return new JsonSource(all, explicitFormat && isJsonFormat(explicitFormat) ? explicitFormat : null, options);
   }
   // A value may hold what looks like a header. Excel writes sep=; above a table.

@@ -13,7 +13,7 @@ import {
   type Alias,
   Scalar,
 } from "yaml";
-import type { DocumentOptions } from "./documents.ts";
+import type { DocumentOptions } from "./formats.ts";
 import { Budget } from "./expanded_size.ts";
 import { isDataKind, splitNulls, wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, QuotingError, shortList } from "./pair.ts";
