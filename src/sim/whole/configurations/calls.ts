@@ -246,13 +246,12 @@ export const configurationCalls: Readonly<Record<CallName, CallDraw>> = {
     const key = draw.of(probedKeys);
     const { text } = drawText(draw);
     const hasLease = draw.chance(0.4);
-    const put = { put: key, value: text, ...(hasLease && { ttlMs: 1000 }) };
+    const options = { ifRevision: 1, ttlMs: hasLease ? 1000 : undefined };
     return callOf(draw, "put that changes nothing", {
       input: { key, text, hasLease },
-      send: (client, limits) => client.txn({ if: [{ key: "cfg/never", modRevision: 1 }], then: [put] }, limits),
+      send: (client, limits) => client.put(key, text, { ...options, ...limits }),
       needs: rootOnly,
-      expect: (store) =>
-        isRefused(store, { key, text, hasLease }) ? { error: "INVALID_REQUEST" } : { succeeded: false },
+      expect: (store) => (isRefused(store, { key, text, hasLease }) ? { error: "INVALID_REQUEST" } : { ok: false }),
     });
   },
   delete(draw) {
