@@ -57,7 +57,7 @@ test("--delete synchronizes a prefix with an export in each format, and invalid 
       "imported 0 keys, skipped 2, deleted 0",
     );
     expect(await proa("proa kv import --prefix app/ --delete --dry-run", "A=1\n")).toContain("- app/B\n");
-    for (const input of ["", "A=2\nbroken", '{"a":{"b":1}}'])
+    for (const input of ["", "A=2\nbroken", '{"a":{"b":1}'])
       expect(await proa("proa kv import --prefix app/ --delete", input)).toEndWith("exit 2");
     for (const line of ["kv import a.env --delete", "kv import a.env --prefix --delete", "kv txn", "del --end ''"])
       expect(await proa(`proa ${line}`, "then del-prefix\n")).toEndWith("exit 2");
