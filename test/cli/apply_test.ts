@@ -164,7 +164,7 @@ test("a key with a lease or a false if_rev fails an apply", () =>
 
 test("the plan over a key with a lease counts that key, and advises a put without the TTL", () =>
   withCommands(async ({ node, proa }) => {
-    await node.client.apply("app/", { workers: 8 });
+    await node.client.put("app/workers", "8");
     await node.client.put("app/workers", "16", { ttlMs: 600_000 });
     const plan = await proa("proa kv apply - --prefix app/ --dry-run", "workers: 8\n");
     expect(plan).toContain("would add 0, change 0, delete 0, cannot write 1 rev=3\n");

@@ -53,7 +53,7 @@ test("each command that writes by hand refuses a value of another type", () =>
       ["import - --from yaml --prefix app/", "workers: many\n"],
     ])
       expect(await proa(`proa kv ${line}`, input)).toMatch(
-        /Cannot put app\/\w+: .* type .*to change the type.*exit 2$/s,
+        /Cannot (?:put|import) app\/\w+: .* type .*to change the type.*exit 2$/s,
       );
     expect(await client.revision()).toBe(3);
   }));

@@ -159,7 +159,7 @@ test("an apply rejects an object that deletes more than half of the keys and mor
 
 test("an apply with the revision of its plan reports each kind of change since, and needs the history", () =>
   withSingleNode(async ({ client }) => {
-    const { revision } = await client.apply("app/", { gone: "1", put: "1", taken: "1" });
+    const { revision } = await client.prefix("app/").apply({ gone: "1", put: "1", taken: "1" });
     await client.delete("app/gone");
     await client.put("app/put", "1");
     await client.put("app/new", "1");

@@ -236,6 +236,7 @@ test("every write of keys and leases honours the options that it accepts", () =>
         return changesNothing({ failOnHotfix: true })(call);
       },
       async lease(call, { kept }) {
+        await client.delete("k/a"); // an applied key takes no lease
         await call({ lease: kept.id });
         return (await client.get("k/a")).lease === kept.id;
       },
@@ -243,6 +244,7 @@ test("every write of keys and leases honours the options that it accepts", () =>
         const ttls = async () => (await client.lease.list()).leases.map(({ ttlMs }) => ttlMs);
         const ttlMs = 70_000 + names++ * 1000;
         if (name === "oncePer") return (await client.oncePer("l", 60_000, ttls, { ttlMs })).value.includes(ttlMs);
+        await client.delete("k/a");
         const held = await call({ ttlMs });
         const found = await ttls();
         await held.release?.();

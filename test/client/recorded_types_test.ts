@@ -228,6 +228,7 @@ test("a revert in batches restores a deleted prefix whose nulls fill a batch of 
 test("an undo does not write a key with a lease whose record the apply has cleared", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     await client.apply("app/", { a: 1, held: 1 });
+    await client.delete("app/held");
     const { revision } = await client.put("app/held", "2", { ttlMs: 60_000 });
     await (await client.apply("app/", { a: 2 })).undo();
     expect((await client.get("app/a")).text).toBe("1");
