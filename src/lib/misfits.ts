@@ -13,8 +13,8 @@ export interface RecordedKeys {
   valueOf(key: string): Uint8Array | null;
   /** The keys that start with `key` and a slash. It may list keys without a value. */
   keysBelow(key: string): Iterable<string>;
-  /** Whether `key` names a deployed prefix or a folder above it, and lies in no deployed prefix itself. */
-  isAboveDeployments(key: string): boolean;
+  /** Whether `key` lies in a deployed prefix. Records do not tell where their document begins, so a folder may be outside it. */
+  isDeployed(key: string): boolean;
 }
 
 export interface HandPut {
@@ -66,7 +66,7 @@ function marksFolder(key: string, value: Uint8Array, keys: RecordedKeys): boolea
 
 function mayBeFolder(key: string, value: Uint8Array, keys: RecordedKeys): boolean {
   const record = keys.recordOf(key) ?? undefined;
-  if (record === undefined && (marksFolder(key, value, keys) || keys.isAboveDeployments(key))) return true;
+  if (record === undefined && (marksFolder(key, value, keys) || !keys.isDeployed(key))) return true;
   return mayGainMembers(leafOf(key, value, record));
 }
 

@@ -53,6 +53,8 @@ interface Retyping {
   readonly types: ReadonlyMap<string, readonly ValueType[]>;
   /** The folders of those keys. */
   readonly folders: ReadonlySet<string>;
+  /** False if it only has contested puts. Otherwise it may be the first deployment of a prefix. */
+  readonly changesRecords: boolean;
 }
 
 /** Looks at one put. `isDeleted` tells the keys that its branch deletes. */
@@ -79,13 +81,14 @@ export class TypeGuard {
     if (request.isFromEtcd === true || request.isFromLeader === true) return null;
     const index = node.typesOf(group);
     if (index === null) return null;
-    const contested = index.isEmpty ? null : contestedKeys(body, index);
+    const contested = index.isEmpty ? null : contestedKeys(body, index, this.inFlight);
     const isSuspect = contested !== null || this.dependsOnUnapplied(request, index);
     let types = areSingleKeyCommands(body) ? null : typesSetBy(body, !index.isEmpty || this.inFlight.size > 0);
     if (!isSuspect && types === null) return null;
     const check = isSuspect ? this.checkOf(request) : null;
+    const changesRecords = types !== null;
     for (const key of contested ?? []) (types ??= new Map<string, ValueType[]>()).getOrInsert(key, []);
-    const retyping = types && { group, types, folders: new Set(types.keys().flatMap(foldersOf)) };
+    const retyping = types && { group, types, changesRecords, folders: new Set(types.keys().flatMap(foldersOf)) };
     if (retyping !== null) this.inFlight.add(retyping);
     const end: TypedWrite["end"] = (outcome, done) => {
       if (retyping !== null) this.inFlight.delete(retyping);
@@ -163,19 +166,25 @@ function withValues(index: TypeIndex, valueOf: RecordedKeys["valueOf"]): Recorde
     recordOf: (key) => index.recordOf(key),
     recordsBelow: (key) => index.recordsBelow(key),
     keysBelow: (key) => index.keysBelow(key),
-    isAboveDeployments: (key) => index.isAboveDeployments(key),
+    isDeployed: (key) => index.isDeployed(key),
     valueOf,
   };
 }
 
 /** The keys of the puts that are refused, or would be if an earlier write had stored a recorded key; null for none. */
-function contestedKeys(commands: Uint8Array, index: TypeIndex): readonly string[] | null {
+function contestedKeys(
+  commands: Uint8Array,
+  index: TypeIndex,
+  inFlight: ReadonlySet<Retyping>,
+): readonly string[] | null {
   let keys: string[] | null = null;
   findIn(commands, index, (cursor) => {
     if (!index.mayConcern(cursor)) return null;
     const put = handPutOf(cursor);
     const worst = withValues(index, (key) => (index.recordOf(key) === null ? index.valueOf(key) : anyValue));
-    if (misfitOf(put, worst) !== null) (keys ??= []).push(put.key);
+    const isDeployed = (key: string): boolean =>
+      index.isDeployed(key) || inFlight.values().some((one) => one.changesRecords);
+    if (misfitOf(put, { ...worst, isDeployed }) !== null) (keys ??= []).push(put.key);
     return null;
   });
   return keys;
@@ -242,7 +251,7 @@ function typesSetBy(commands: Uint8Array, hasTypes: boolean): Map<string, ValueT
     if (command.kind === "txn") {
       const txn = decodeTxn(command.body());
       for (const branch of [txn.then, txn.else]) someCommand(branch, visit);
-    } else if (command.kind === "deleteRange" && hasTypes) types ??= new Map();
+    } else if ((command.kind === "deleteRange" && hasTypes) || command.kind === "deployment") types ??= new Map();
     else if (command.kind === "types") {
       types ??= new Map();
       for (const { key, type } of decode(typeChanges, command.body()))

@@ -53,12 +53,8 @@ export class TypeIndex implements RecordedKeys {
     }
   }
 
-  isAboveDeployments(key: string): boolean {
-    const { past } = this.state.keys;
-    return (
-      !past.covers(keyBytes(key)) &&
-      past.deploymentsOf(rangeBelow(key)).some(({ prefix }) => prefix.length > key.length)
-    );
+  isDeployed(key: string): boolean {
+    return this.state.keys.past.covers(keyBytes(key));
   }
 }
 

@@ -37,7 +37,7 @@ test("a put beside applied keys is refused exactly if they would form no documen
       recordsBelow: (key) => [...types].filter(([other]) => other.startsWith(`${key}/`)),
       valueOf: (key) => values.get(key) ?? null,
       keysBelow: (key) => values.keys().filter((other) => other.startsWith(`${key}/`)),
-      isAboveDeployments: () => false,
+      isDeployed: () => true,
     };
     const put = {
       key: drawNames().join("/"),

@@ -73,6 +73,13 @@ test.each([
   }),
 );
 
+test("a key above an applied prefix takes a value, also if no deployments are kept", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.admin.changeSettings({ history_deployments: 0 });
+    await client.apply("app/", values);
+    expect(await outcomeOf(client.put("app", "x"))).toBe("ok");
+  }));
+
 test("a recorded key takes no lease while it exists without one", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     await client.apply("app/", values);

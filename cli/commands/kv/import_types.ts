@@ -47,8 +47,7 @@ export class ImportTypes {
       },
       valueOf: (key) => (values.has(key) ? (values.get(key) ?? null) : anyValue),
       keysBelow: (key) => below.get(key) ?? [],
-      isAboveDeployments: (key) =>
-        !prefixes.some((one) => key.startsWith(one)) && prefixes.some((one) => one.startsWith(`${key}/`)),
+      isDeployed: (key) => prefixes.some((one) => key.startsWith(one)),
     };
   }
 

@@ -2,6 +2,7 @@
 import { isRecord } from "../../../lib/json.ts";
 import type { ValueType } from "../../../lib/value_types.ts";
 import { keyBytes, keyText } from "../../../wire/mod.ts";
+import { overlapping } from "../../model/reference_past.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { spanOfPrefix } from "../../workload/operations.ts";
 import { type NamedValue, namedValue, valueBytes } from "../../workload/versions.ts";
@@ -15,7 +16,7 @@ export const innerPrefix = "cfg/db/";
 export const prefixes = [outerPrefix, innerPrefix];
 /** Every key that a document can have. */
 export const documentKeys = ["workers", "a/b", "db/port", "db/tls", "db/x/y"].map((name) => outerPrefix + name);
-/** With keys above and below those. Each lies inside every prefix that can contain its neighbors. */
+/** With keys above and below those. */
 export const probedKeys = [
   ...documentKeys,
   ...["a", "db/x", "workers/max", "db/tls/on"].map((name) => outerPrefix + name),
@@ -63,7 +64,8 @@ export function isRefused(
   if (types.has(parent) && parent in texts) return texts[parent] !== "{}" || types.get(parent)?.type === "string";
   const isMember = (other: string): boolean =>
     other.startsWith(`${key}/`) && types.get(other)?.slashes.includes(0) === false;
-  return text !== "{}" && Object.keys(texts).some(isMember);
+  const isDeployed = overlapping(store.pasts, spanOfPrefix(key)).some(({ prefix }) => key.startsWith(prefix));
+  return isDeployed && text !== "{}" && Object.keys(texts).some(isMember);
 }
 
 /** Whether a write by hand may store one of the texts of {@link drawText}. */
