@@ -44,4 +44,11 @@ export async function restoresDeployments(page: Page, root: Client): Promise<voi
   expect((await root.delete("kept/service")).deleted).toBe(1);
   expect(await document()).toEqual(documents[0]);
   await expect(root.apply("kept/", documents[2])).rejects.toMatchObject({ reason: "hotfix" });
+
+  await button(page, "Close").click();
+  await root.apply("kept/", documents[0]);
+  await tags("deployment 4");
+  await button(page, "Restore deployment 1 of kept/…").click();
+  await button(page, "Put it into effect").click();
+  expect(await tags("rollback to deployment 1")).toContain("deployment 1, in effect");
 }

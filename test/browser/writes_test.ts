@@ -281,6 +281,10 @@ async function ignoresUndoneHotfix(page: Page, client: Client): Promise<void> {
 }
 
 async function marksHotfixes(page: Page, client: Client): Promise<void> {
+  await client.apply("nested/", { db: { host: "v1" } });
+  await client.put("nested/workers", "16");
+  await visit(page, "?view=keys&prefix=nested/");
+  await row(page, "nested/workers").getByText("hotfix").waitFor();
   await deploy(client, "web/", 1);
   await client.put("web/workers", "16");
   await client.put("web/session", "1", { ttlMs: 600_000 });

@@ -108,7 +108,8 @@ function RecordTag({ record, scope }: { readonly record: DeploymentRecord; reado
   const { prefix, number, status } = record;
   return (
     <span class="deployment" data-status={status}>
-      {status === "rollback" && "rollback to "}deployment {number}
+      {status === "rollback" && "rollback to "}
+      {number === 0 ? "no deployment" : `deployment ${number}`}
       {prefix !== scope.prefix && (
         <>
           {" "}

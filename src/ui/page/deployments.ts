@@ -7,7 +7,7 @@ import * as api from "./api.ts";
 import { type Bytes, fromUint8Array, keyOf, prefixEnd, toUint8Array } from "./bytes.ts";
 import { stateOf, typesIn } from "./change_reads.ts";
 
-/** A deployment, or a rollback to the deployment `number`. */
+/** A deployment, or a rollback to the deployment `number`, where 0 stands for none. */
 export interface DeploymentRecord {
   readonly prefix: Bytes;
   readonly number: number;
@@ -26,6 +26,8 @@ export interface RestorePlan {
   readonly changes: readonly Difference[];
   /** The keys among the changes that differ from the deployment in effect. */
   readonly hotfixes: ReadonlySet<Bytes>;
+  /** If no key differs, but another deployment is in effect: the key to write again, because a rollback needs a revision. */
+  readonly carrier: KeyState | null;
 }
 
 /** The records of the prefixes in and around `prefix`, newest first. */
@@ -54,8 +56,8 @@ export async function recordsAround(
 export function rollbackOfRevert(records: readonly DeploymentRecord[], revision: number): Rollback | null {
   const prefix = records.find((one) => one.revision === revision)?.prefix;
   const [newest, before] = records.filter((one) => one.prefix === prefix);
-  if (newest?.revision !== revision || before === undefined || before.number === newest.number) return null;
-  return { prefix: before.prefix, restores: before.number };
+  const restores = before?.number ?? 0;
+  return newest?.revision !== revision || restores === newest.number ? null : { prefix: newest.prefix, restores };
 }
 
 export async function planRestore(space: string, { prefix, revision }: DeploymentRecord): Promise<RestorePlan> {
@@ -81,7 +83,8 @@ export async function planRestore(space: string, { prefix, revision }: Deploymen
     // If the deployment in effect is no longer kept, any key may be a hotfix.
     if (deployed === undefined || !haveSameValue(deployed.keys.get(key) ?? null, change.after)) hotfixes.add(key);
   }
-  return { changes, hotfixes };
+  const [first = null] = now.keys.values();
+  return { changes, hotfixes, carrier: changes.length === 0 && current?.revision !== revision ? first : null };
 }
 
 /** A key with a lease is no part of a deployment, so it is left out. */

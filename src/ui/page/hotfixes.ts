@@ -1,8 +1,9 @@
 /** Finds the hotfixes among the listed keys. It reads the history of their range, without values, instead of each key's. */
 import { signal } from "@preact/signals";
 import * as api from "./api.ts";
-import { type Bytes, commonFolder, foldersOf, keyOf, prefixEnd, systemPrefix, toUint8Array } from "./bytes.ts";
-import { type Cursor, type HistoryPage, keyChangeOf } from "./change_feed.ts";
+import { type Bytes, keyOf, prefixEnd, systemPrefix, toUint8Array } from "./bytes.ts";
+import { type Cursor, type HistoryPage } from "./change_feed.ts";
+import { type DeploymentRecord, recordsAround } from "./deployments.ts";
 import { type KeyRange, partsOf } from "./key_ranges.ts";
 import { countReads } from "./own_reads.ts";
 import type { KeyItem } from "./shapes.ts";
@@ -29,10 +30,10 @@ export class Deployments {
     const parts = [...partsOf({ start: prefix, end: prefixEnd(prefix) }, outsideSystem)];
     this.ranges = parts
       .flatMap((part) => (readable === null ? [part] : [...partsOf(part, readable)]))
-      .map((range) => new RangeDeployments(space, range));
+      .map((range) => new RangeDeployments(space, range, prefixEnd(range.start) === range.end ? range.start : prefix));
   }
 
-  /** Whether the key was last written outside of a deployment, after a deployment had written the key or its folder. */
+  /** Whether the key was last written outside of a deployment, after a deployment of its prefix. */
   isHotfix(item: KeyItem): boolean {
     const key = keyOf(item);
     return this.readCount.value > 0 && item.lease === 0 && this.rangeOf(key)?.isHotfix(key, item.mod_revision) === true;
@@ -59,20 +60,22 @@ export class Deployments {
 }
 
 class RangeDeployments {
-  /** Every deployment between the oldest of {@link deployedAt} and this revision is known. */
+  /** Every deployment between {@link knownAfter} and this revision is known. */
   revision = 0;
   private readonly revisions = new Set<number>();
-  /** The oldest known deployment of each folder, or of a key whose deployment has no common folder. */
-  private readonly deployedAt = new Map<Bytes, number>();
+  private knownAfter = 0;
+  private records: readonly DeploymentRecord[] = [];
 
   constructor(
     private readonly space: string,
     readonly range: KeyRange,
+    /** Contains the range. */
+    private readonly prefix: Bytes,
   ) {}
 
   isHotfix(key: Bytes, modRevision: number): boolean {
-    if (modRevision > this.revision || this.revisions.has(modRevision)) return false;
-    return [key, ...foldersOf(key)].some((name) => (this.deployedAt.get(name) ?? Infinity) < modRevision);
+    if (modRevision <= this.knownAfter || modRevision > this.revision || this.revisions.has(modRevision)) return false;
+    return this.records.some(({ prefix, revision }) => revision < modRevision && key.startsWith(prefix));
   }
 
   async readNewer(): Promise<void> {
@@ -87,21 +90,13 @@ class RangeDeployments {
       pages.push(response.value);
       cursor = { ...cursor, below: response.value.below, skip: response.value.skip };
     }
+    this.records = await recordsAround(this.space, this.prefix, "stale").catch(() => this.records);
+    const listed = pages.flatMap((page) => page.revisions);
     // A deployment among the unread revisions would look like a hotfix.
-    if (pages.at(-1)?.more === true || pages.some((page) => page.compacted_revision > this.revision))
-      this.deployedAt.clear();
-    for (const { revision, deployment, events } of pages.flatMap((page) => page.revisions)) {
-      if (deployment !== true) continue;
-      this.revisions.add(revision);
-      for (const name of deployedNames(events.map((event) => keyChangeOf(event).key)))
-        this.deployedAt.set(name, Math.min(revision, this.deployedAt.get(name) ?? Infinity));
-    }
+    const unread = pages.at(-1)?.more === true ? (listed.at(-1)?.revision ?? pages[0]?.revision ?? 0) : 0;
+    const compacted = pages.map((page) => page.compacted_revision).filter((revision) => revision > this.revision);
+    this.knownAfter = Math.max(this.knownAfter, unread, ...compacted);
+    for (const { revision, deployment } of listed) if (deployment === true) this.revisions.add(revision);
     this.revision = pages[0]?.revision ?? this.revision;
   }
-}
-
-/** The history does not record the prefix of an apply, but the innermost folder of all its keys lies within that prefix. */
-function deployedNames(keys: readonly Bytes[]): readonly Bytes[] {
-  const folder = commonFolder(keys);
-  return folder === "" ? keys : [folder];
 }

@@ -129,6 +129,7 @@ function offerOf(
   isAtomic: boolean,
 ): { readonly mode: RevertOptions["mode"]; readonly label: string } | null {
   const { outcomes, conflicts, isTooLarge } = preview;
+  if (preview.restore?.carrier) return { mode: "atomic", label: "Put it into effect" };
   if (!isAtomic || !isBlocked(preview)) {
     const count = [...outcomes.values()].filter(isWritten).length;
     return count === 0 ? null : { mode: isAtomic ? "atomic" : "partial", label: `Revert ${plural(count, "key")}` };
@@ -179,6 +180,8 @@ function Progress({ revert, isAtomic }: { readonly revert: Revert; readonly isAt
     case "running":
       return <p class="dim">Reverting…{counted(revert.keyCount)}</p>;
     case "done":
+      if (revert.outcomes.size === 0 && revert.target.restored !== undefined)
+        return <p role="status">This deployment is in effect. No key has changed.</p>;
       return (
         <>
           <OutcomeList outcomes={revert.outcomes} space={space} tense="done" blockage={null} />

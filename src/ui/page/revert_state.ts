@@ -220,6 +220,14 @@ async function write(
         ? "The keys have changed since the preview."
         : "Nothing was changed: a key has changed since the preview.";
     }
+    const carrier = next.restore?.carrier ?? null;
+    if (carrier !== null) {
+      const { key, value, modRevision } = carrier;
+      const txn = { if: [{ key, modRevision }], then: [{ put: key, value, lease: 0 }], types: [] };
+      const { succeeded } = await store.txn(txn, { large: true });
+      advance(target, succeeded ? { step: "done", outcomes: new Map(), revisionCount: 1 } : next);
+      return succeeded ? null : "Nothing was changed: a key has changed since the preview.";
+    }
   }
   const conflicts = mode === "overwrite" ? preview.conflicts : null;
   const plannedOutcome = (key: Bytes): RevertOutcome | undefined =>
