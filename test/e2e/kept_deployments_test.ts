@@ -80,3 +80,37 @@ test(
   }),
   60_000,
 );
+
+test(
+  "a backup has the deployments of every space, and the removal of a space discards only its own",
+  withHosts(async (a, b) => {
+    const inSpace = (host: LocalHost, space: string) =>
+      connect({ endpoints: [host.service], space, timeoutMs: 60_000 });
+    await a.start(`proa node start ${memberOf(a)} --data data`);
+    await using root = clientOf(a);
+    for (const name of ["one", "two"]) await root.admin.createSpace({ name });
+    for (const space of ["default", "one", "two"]) {
+      await using client = inSpace(a, space);
+      for (const number of [1, 2]) await client.apply("app/", { host: `${space} ${number}` });
+      await client.admin.compact();
+    }
+    await a.ok(`proa --endpoints ${a.service} backup save ${b.home}/saved`);
+    await b.ok(`proa backup restore saved --data data ${memberOf(b)}`);
+    await b.start(`proa node start ${memberOf(b)} --data data`);
+    await a.ok(`proa --endpoints ${a.service} space rm one --yes && proa --endpoints ${a.service} space create one`);
+    await using created = inSpace(a, "one");
+    expect(await created.deployments("")).toEqual([]);
+    expect((await created.apply("app/", { host: "new" })).deployment).toBe(1);
+    for (const [host, space] of [
+      [a, "two"],
+      [b, "default"],
+      [b, "one"],
+      [b, "two"],
+    ] as const) {
+      await using client = inSpace(host, space);
+      await client.rollback("app/");
+      expect((await client.get("app/host"))?.text).toBe(`${space} 1`);
+    }
+  }),
+  120_000,
+);
