@@ -44,8 +44,8 @@ export const applyMutants: readonly Mutant[] = [
   }),
   wholeMutant("apply: a delete is no hotfix", {
     file: hotfixes,
-    find: "return isUndeployed(write) &&",
-    replace: "return isUndeployed(write) && !write.isDelete &&",
+    find: "if (write.isDelete && prefixes.some(isAccepted))",
+    replace: "if (write.isDelete)",
   }),
   wholeMutant("apply: a write with a message is no hotfix", {
     file: hotfixes,

@@ -71,13 +71,13 @@ export const configurationMutants: readonly Mutant[] = [
   }),
   stored("past: a prefix ignores the needs of the prefix around it", {
     file: past,
-    find: "journal !== null; journal = journal.parent) {\n      if (from > journal.floor",
-    replace: "journal !== null; journal = null) {\n      if (from > journal.floor",
+    find: "journal !== null; journal = journal.parent) {\n      if (this.isSpared",
+    replace: "journal !== null; journal = null) {\n      if (this.isSpared",
   }),
   stored("past: an eviction frees no version", {
     file: past,
-    find: "yield* this.sweep(journal.range, budget);",
-    replace: "",
+    find: "journal.raiseFloor(floor);\n    yield* this.sweep(journal.range, budget);",
+    replace: "journal.raiseFloor(floor);",
   }),
   stored("past: keys with a lease are kept", {
     file: past,

@@ -111,7 +111,7 @@ export const txn = z.strictObject({
     .optional()
     .describe("the types to record if the then branch changes a key"),
   rollback: z
-    .strictObject({ ...bytes("prefix"), restores: z.int().positive() })
+    .strictObject({ ...bytes("prefix"), restores: z.int().nonnegative() })
     .optional()
     .describe("the deployment that is in effect again if the then branch changes a key"),
 });
@@ -198,7 +198,9 @@ export const deploymentList = z.object({
       status: z.enum(["current", "rolled_back", "superseded"]).describe("current for the deployment in effect"),
     }),
   ),
-  rollbacks: z.array(z.object({ ...deploymentRecord, restores: number.describe("the number of a deployment") })),
+  rollbacks: z.array(
+    z.object({ ...deploymentRecord, restores: number.describe("the number of a deployment, or 0 for none") }),
+  ),
 });
 
 const watchAuthor = {

@@ -2,7 +2,7 @@
 import { ProaError } from "../lib/errors.ts";
 import { compareBytes, successor } from "../lib/key_order.ts";
 import { displayKey } from "../lib/key_text.ts";
-import { type LastWrite, readLastWriteResponse, writeLastWriteQuery } from "../wire/mod.ts";
+import { type LastWrite, readLastWriteResponse, type StoredDeployment, writeLastWriteQuery } from "../wire/mod.ts";
 import type { CallOptions, OperationRunner, ReadOptions } from "./calls.ts";
 import { covers, type DeployedPrefix, numberAt, numbered } from "./keys/deployments.ts";
 import { getOperation } from "./keys/operations.ts";
@@ -27,33 +27,74 @@ const undoneWritesMax = 64;
  * The items whose keys were last written outside of a deployment, and differ from what the last deployment left. A deployment
  * that is newer than the delete of one of its keys has left that key missing, because it would otherwise have added the key.
  */
-export async function withHotfix<Item extends { readonly key: Uint8Array }>(
+export function withHotfix<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
   options: LastWriteOptions,
 ): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
-  const found = await withLastWrite(store, items, options, async (write, key) => {
-    return isUndeployed(write) && !(await isUndone(store, { key, write }, options));
+  return withHandMadeWrite(store, items, options, async (write, key, prefixes) => {
+    const isAccepted = (one: DeployedPrefix): boolean =>
+      (numbered(one, numberAt(one, options.revision))?.revision ?? 0) > write.modRevision;
+    if (write.isDelete && prefixes.some(isAccepted)) return false;
+    // The last deployment that has written the key is then no longer in effect.
+    const endsDeployment = (one: DeployedPrefix): boolean =>
+      numberAt(one, write.modRevision) !== numberAt(one, write.modRevision - 1);
+    if (rollbackAt(prefixes, write) !== undefined && prefixes.some(endsDeployment)) return true;
+    return !(await isUndone(store, { key, write, prefixes }, options));
   });
-  const deletes = found.flatMap(({ item, write }) => (write.isDelete ? item : []));
-  const prefixes = await deploymentsAround(store, deletes, options);
-  const isAccepted = (key: Uint8Array, { modRevision }: LastWrite): boolean =>
-    prefixes.some(
-      (one) => covers(one, key) && (numbered(one, numberAt(one, options.revision))?.revision ?? 0) > modRevision,
-    );
-  return found.filter(({ item, write }) => !write.isDelete || !isAccepted(item.key, write));
 }
 
 /** The items whose keys were last written by a rollback that was no part of a deployment. */
-export async function withRollback<Item extends { readonly key: Uint8Array }>(
+export function withRollback<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
   options: LastWriteOptions,
 ): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
-  const records = (await deploymentsAround(store, items, options)).flatMap(({ deployments }) => deployments);
-  const revisions = new Set(records.flatMap(({ isRollback, revision }) => (isRollback ? revision : [])));
-  if (revisions.size === 0) return [];
-  return withLastWrite(store, items, options, (write) => isUndeployed(write) && revisions.has(write.modRevision));
+  return withHandMadeWrite(store, items, options, (write, _, prefixes) => rollbackAt(prefixes, write)?.undoneTo === 0);
+}
+
+/**
+ * The items whose last write is no deployment, and satisfies `isWanted`, which gets the deployed prefixes of the key. An undo
+ * stands for the write that it has restored, as long as that can be read.
+ */
+async function withHandMadeWrite<Item extends { readonly key: Uint8Array }>(
+  store: OperationRunner,
+  items: readonly Item[],
+  options: LastWriteOptions,
+  isWanted: (write: LastWrite, key: Uint8Array, prefixes: readonly DeployedPrefix[]) => boolean | Promise<boolean>,
+): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
+  const undeployed = await withLastWrite(store, items, options, isUndeployed);
+  const all = await deploymentsAround(
+    store,
+    undeployed.map(({ item }) => item),
+    options,
+  );
+  return inBatches(undeployed, async ({ item, write: last }) => {
+    const prefixes = all.filter((one) => covers(one, item.key));
+    let write = last;
+    for (
+      let revision = rollbackAt(prefixes, write)?.undoneTo;
+      revision;
+      revision = rollbackAt(prefixes, write)?.undoneTo
+    ) {
+      const restored = await lastWriteOf(store, item.key, { ...options, revision }).catch(nullIfCompacted);
+      if (restored === null || restored.modRevision >= write.modRevision) break;
+      if (!isUndeployed(restored)) return null;
+      write = restored;
+    }
+    return (await isWanted(write, item.key, prefixes)) ? { item, write } : null;
+  });
+}
+
+function rollbackAt(prefixes: readonly DeployedPrefix[], { modRevision }: LastWrite): StoredDeployment | undefined {
+  return prefixes.flatMap(({ deployments }) =>
+    deployments.filter((one) => one.isRollback && one.revision === modRevision),
+  )[0];
+}
+
+function nullIfCompacted(error: unknown): null {
+  if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
+  return null;
 }
 
 async function deploymentsAround(
@@ -82,17 +123,24 @@ export async function deployedRevisions(
 }
 
 /** The items whose last write satisfies `isWanted`. */
-export async function withLastWrite<Item extends { readonly key: Uint8Array }>(
+export function withLastWrite<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
   options: LastWriteOptions,
   isWanted: (write: LastWrite, key: Uint8Array) => boolean | Promise<boolean>,
 ): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
-  const read = async (item: Item) => {
+  return inBatches(items, async (item) => {
     const write = await lastWriteOf(store, item.key, options);
     return (await isWanted(write, item.key)) ? { item, write } : null;
-  };
-  const found = [];
+  });
+}
+
+/** The results that are not null. */
+async function inBatches<Item, Result>(
+  items: readonly Item[],
+  read: (item: Item) => Promise<Result | null>,
+): Promise<readonly Result[]> {
+  const found: Result[] = [];
   // The first key goes alone, because a rejected batch is repeated key by key.
   for (let start = 0, end = 1; start < items.length; start = end, end += concurrentQueriesMax) {
     for (const one of await Promise.all(items.slice(start, end).map(read))) if (one !== null) found.push(one);
@@ -111,14 +159,18 @@ function isUndeployed({ modRevision, lease, annotation }: LastWrite): boolean {
  */
 async function isUndone(
   store: OperationRunner,
-  { key, write }: { readonly key: Uint8Array; readonly write: LastWrite },
+  {
+    key,
+    write,
+    prefixes,
+  }: { readonly key: Uint8Array; readonly write: LastWrite; readonly prefixes: readonly DeployedPrefix[] },
   options: CallOptions,
 ): Promise<boolean> {
   const valueAt = async (revision: number): Promise<Uint8Array> =>
     (await store.run(getOperation(key, { consistency: "linearizable", revision }), options))?.value ?? new Uint8Array();
   try {
     for (let later = write, count = 0; count < undoneWritesMax; count++) {
-      const revision = later.modRevision - 1;
+      const revision = rollbackAt(prefixes, later)?.undoneTo || later.modRevision - 1;
       const earlier = await lastWriteOf(store, key, { ...options, revision });
       if (earlier.modRevision === 0) return write.isDelete;
       later = earlier;

@@ -106,22 +106,33 @@ export class KeyTypes {
 
   /**
    * Drops the versions that only revisions below `oldestOf(key)` show. Call it without a range after each compaction, and
-   * with a range if `oldestOf` has risen there for another reason.
+   * with a range if `oldestOf` has risen there for another reason. Of consecutive versions that `isHidden`, only the oldest stays.
    */
   *compact(
-    of: { readonly oldestOf: (key: string) => number; readonly compactedRevision: number; readonly range?: KeyRange },
+    of: {
+      readonly oldestOf: (key: string) => number;
+      readonly compactedRevision: number;
+      readonly range?: KeyRange;
+      readonly isHidden?: (key: string, from: number, to: number) => boolean;
+    },
     budget: WorkBudget,
   ): SlicedWork {
     for (const key of of.range === undefined ? this.superseded : keysIn(this.newest.clone(), of.range)) {
       const versions = [...versionsOf(this.newest.get(key) ?? null)];
       const oldest = versions.length > 1 ? of.oldestOf(key) : 0;
       const shown = versions.findIndex(({ revision }) => revision <= oldest);
-      const count = shown === -1 ? versions.length : versions[shown]?.type === null ? shown : shown + 1;
-      if (count < versions.length) {
-        for (const version of versions.splice(count)) this.forget(key, version);
-        this.store(key, linked(versions));
+      const needed = versions.slice(0, shown === -1 ? undefined : shown + 1).filter((_, at, all) => {
+        const [newer, older] = [all[at - 1], all[at + 1]];
+        return (
+          newer === undefined || older === undefined || of.isHidden?.(key, older.revision, newer.revision) !== true
+        );
+      });
+      while (needed.at(-1)?.type === null) needed.pop();
+      if (needed.length < versions.length) {
+        for (const version of new Set(versions).difference(new Set(needed))) this.forget(key, version);
+        this.store(key, linked(needed));
       }
-      if ((versions[0]?.revision ?? 0) <= of.compactedRevision) this.superseded.delete(key);
+      if ((needed[0]?.revision ?? 0) <= of.compactedRevision) this.superseded.delete(key);
       if (budget.spendAndCheck(changeCost + versions.length)) yield;
     }
   }

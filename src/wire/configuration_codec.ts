@@ -5,7 +5,7 @@
  *
  *     types        entries to the end: u16 keyLength, key, type
  *     type         u8 flags (1: slashes, 2: numbers, 4: none), u8 kind, [u16 count, u16 slashes], [u32 count, u32 numbers]
- *     deployment   u53 restores, prefix
+ *     deployment   u53 restores, u53 undoneTo, prefix
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
@@ -74,7 +74,14 @@ export const typeChanges = repeated(typeChange, typeChangesMax);
 
 /** Makes the revision a deployment of `prefix`. If `restores` is not 0, the revision returns to the deployment of that number. */
 export type DeploymentOperation = ValueOf<typeof deploymentOperation>;
-export const deploymentOperation = fields({ restores: u53, prefix: rest });
+export const deploymentOperation = fields({
+  restores: u53,
+  /** Not 0 for an undo that is part of a deployment: the revision whose keys and hotfixes it restores. */
+  undoneTo: u53,
+  prefix: rest,
+});
+/** The `restores` of a return to keys that are no kept deployment. Its record has the number 0. */
+export const restoresNone = Number.MAX_SAFE_INTEGER;
 
 /** Appends the operation to a branch, after its puts and deletes. */
 export function writeTypeChanges(branch: ByteWriter, changes: readonly TypeChange[]): void {
@@ -125,9 +132,11 @@ export type DeploymentsQuery = ValueOf<typeof deploymentsQueryBody>;
 /** A revision with the operation `deployment`. */
 export type StoredDeployment = ValueOf<typeof storedDeployment>;
 export const storedDeployment = fields({
-  /** Counts the deployments of a prefix, from 1. For a rollback, the deployment that it has restored. */
+  /** Counts the deployments of a prefix, from 1. For a rollback, the deployment that it has restored, or 0 for none. */
   number: u53,
   isRollback: bool,
+  /** As in the operation. */
+  undoneTo: u53,
   revision: u53,
   second: optionalU53,
   author: shortText,

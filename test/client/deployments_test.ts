@@ -44,7 +44,7 @@ test("each rollback restores the deployment before, with its types, also after a
 
     const first = { prefix: "app/", number: 1, revision: 2, status: "rolled_back", author: null, message: "commit 0" };
     expect((await client.deployments("")).at(-1)).toEqual({ ...first, timeMs: expect.any(Number) });
-    const { deployments, rollbacks } = await (await fetch(`${url}/v1/deployments?prefix=app/db/`)).json();
+    const { deployments, rollbacks } = await (await fetch(`${url}/v1/deployments?prefix=app/`)).json();
     expect(deployments.at(-1)).toEqual({ ...first, time: expect.any(String) });
     expect(rollbacks).toMatchObject([{ restores: 3 }, { restores: 1 }, { restores: 2, revision: 6, message: "INC-8" }]);
   }));
@@ -149,4 +149,96 @@ test("below level 10, a rollback asks for the upgrade, and a deleted key stays a
     expect(await client.deployments("app/")).toEqual([]);
     expect(await rejection(client.rollback("app/"))).toMatchObject(failure("UPGRADE_NEEDED", "feature level 10"));
     expect((await rejection(client.apply("app/", { host: 2, flag: 1 }))).reason).toBe("hotfix");
+  }));
+
+const hotfixesOf = async (client, values) =>
+  (await client.apply("app/", values, { dryRun: true, failOnHotfix: false })).hotfixes;
+const fail = async (client, values) =>
+  (await client.apply("app/", values, { failOnHotfix: false })).undo({ asDeployment: true, message: "Undo" });
+
+async function erase(client) {
+  await client.admin.compact();
+  await client.admin.erase();
+}
+
+test("an erasure keeps the delete of a deployed key, without its value, until a deployment lacks that key", () =>
+  withSingleNode(async ({ client }) => {
+    const all = { host: 1, token: "leaked", rotated: "old", scratch: "new" };
+    await client.apply("app/", { host: 1, token: "leaked", rotated: "old" });
+    for (const name of ["rotated", "scratch"]) await client.put(`app/${name}`, "by hand");
+    await client.delete("app/token", { message: "INC-7" });
+    await erase(client);
+    for (const name of ["rotated", "scratch"]) await client.delete(`app/${name}`);
+    await fail(client, { host: 2 });
+    for (let round = 0; round < 2; round++) {
+      await erase(client);
+      expect(await hotfixesOf(client, all)).toMatchObject([{ key: "rotated" }, { key: "token", message: "INC-7" }]);
+    }
+    const versionsOf = async (key) => (await client.history(key)).versions;
+    expect(await versionsOf("app/token")).toHaveLength(1);
+    expect(await versionsOf("app/scratch")).toEqual([]);
+    await client.apply("app/", { host: 1 });
+    await erase(client);
+    expect([await versionsOf("app/token"), await hotfixesOf(client, all)]).toEqual([[], []]);
+  }));
+
+test("a first deployment that was undone is not in effect, and no rollback returns to it", () =>
+  withSingleNode(async ({ client }) => {
+    await client.put("app/host", "good");
+    await fail(client, { host: "broken" });
+    expect(await statuses(client)).toEqual(["1 rolled_back"]);
+    expect(await rejection(client.rollback("app/"))).toMatchObject(failure("NOT_FOUND", "no kept deployment of app/"));
+    await client.apply("app/", { host: "better" }, { failOnHotfix: false });
+    expect(await rejection(client.rollback("app/"))).toMatchObject(failure("NOT_FOUND", "has none before it"));
+  }));
+
+test("after an erasure, the error of a revert names the command that restores the earlier keys", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    for (const v of [1, 2]) await client.apply("app/", { v });
+    await erase(client);
+    await client.apply("app/", { v: 3 });
+    await client.admin.compact();
+    const { hint } = await rejection(client.rollback("app/"));
+    await commandsWith({ env: { PROA_ENDPOINTS: endpoint } })(hint.split("to restore them: ")[1]);
+    expect(await documentOf(client)).toEqual({ v: 2 });
+  }));
+
+test("after an undo, the hotfixes are those from before the apply, with their own writes", () =>
+  withSingleNode(async ({ client }) => {
+    const old = { host: "a", pool: "1", size: "1", workers: "auto" };
+    await client.apply("app/", old);
+    for (const name of ["pool", "size", "workers"]) await client.put(`app/${name}`, "16", { message: `fix ${name}` });
+    const next = { ...old, host: "c" };
+    const before = await hotfixesOf(client, next);
+    expect(before.map(({ key }) => key)).toEqual(["pool", "size", "workers"]);
+    // The apply changes a deployed key, and adopts, overwrites and retypes a hotfix.
+    for (let round = 0; round < 12; round++) {
+      await fail(client, { host: "b", pool: "16", size: "2", workers: 16 });
+      await client.admin.compact();
+      expect(await hotfixesOf(client, next)).toEqual(before);
+    }
+    expect(await hotfixesOf(client, { host: "a", pool: 16, size: 16, workers: 16 })).toEqual([]);
+    await erase(client);
+    expect((await hotfixesOf(client, old)).map(({ key }) => key)).toEqual(["pool", "size", "workers"]);
+  }));
+
+test("deployments that were undone are evicted first", () =>
+  withSingleNode(async ({ client }) => {
+    await client.admin.changeSettings({ history_deployments: 3 });
+    for (const v of ["older", "good"]) await client.apply("app/", { v });
+    for (let round = 0; round < 5; round++) await fail(client, { v: "bad" });
+    await client.apply("app/", { v: "slow" });
+    await client.admin.compact();
+    expect(await statuses(client)).toEqual(["8 current", "2 superseded", "1 superseded"]);
+    for (const v of ["good", "older"]) {
+      await client.rollback("app/");
+      expect(await documentOf(client)).toEqual({ v });
+    }
+  }));
+
+test("the undo of a single large value is a rollback", () =>
+  withSingleNode(async ({ client }) => {
+    await client.apply("app/", { blob: "a".repeat(2 ** 21) });
+    await fail(client, { blob: "b" });
+    expect(await statuses(client)).toEqual(["2 rolled_back", "1 current"]);
   }));

@@ -4,11 +4,13 @@ import { applyKeys } from "../../src/client/apply/apply.ts";
 import { differences } from "../../src/client/keys/differences.ts";
 import { revert, revertAtomically, revertInBatches } from "../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
+import { withRecords } from "../../src/client/keys/txn.ts";
 import { readTypes } from "../../src/client/keys/types.ts";
 import { type Client, connect } from "../../src/connect.ts";
+import { written } from "../../src/lib/byte_writer.ts";
 import { keyTypeOf } from "../../src/lib/value_types.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
-import { keyBytes } from "../../src/wire/mod.ts";
+import { keyBytes, writeDeployment } from "../../src/wire/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -60,6 +62,9 @@ test("a follower forgets the type of a deleted key after an erasure", () =>
     const anything = { "~standard": { validate: (value) => ({ value }) } };
     await client.apply("app/", { port: 1, workers: 4 });
     await client.delete("app/workers");
+    // This deployment accepts the delete, and leaves the record.
+    const records = written(writeDeployment, { prefix: keyBytes("app/"), restores: 0, undoneTo: 0 });
+    await client.txn({ then: [{ put: "app/port", value: "1" }], [withRecords]: records });
     await client.admin.compact();
     const documents = client.prefix("app/").object(anything).follow();
     expect((await documents.next()).value).toEqual({ port: 1 });

@@ -199,7 +199,7 @@ function branchOf(operations: readonly TestOperation[]): Uint8Array {
     } else {
       if (operation.kind === "types") writeTypeChanges(branch, operation.changes);
       else if (operation.kind === "deployment")
-        writeDeployment(branch, { prefix: bytes(operation.prefix), restores: operation.restores ?? 0 });
+        writeDeployment(branch, { prefix: bytes(operation.prefix), restores: operation.restores ?? 0, undoneTo: 0 });
       else writeCommand(branch, operation);
       continue;
     }

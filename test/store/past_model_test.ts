@@ -44,6 +44,9 @@ class Model {
     const isNumbered = deployment?.restores === 0 && this.keptMax > 0;
     if (isNumbered && !this.journals.has(deployment.prefix))
       this.journals.set(deployment.prefix, { floor: revision - 1, count: 0, steps: [] });
+    const own = this.journals.get(deployment?.prefix);
+    if (own !== undefined && !isNumbered && deployment.restores <= own.count)
+      own.rollbacks = [...(own.rollbacks ?? []), { revision, number: deployment.restores }];
     for (const [prefix, journal] of this.journals) {
       const touched = changed.filter((key) => key.startsWith(prefix));
       if (isNumbered && prefix === deployment.prefix) journal.steps.push({ revision, number: ++journal.count });
@@ -60,7 +63,15 @@ class Model {
     this.keptMax = count;
     if (count === 0) this.journals.clear();
     for (const journal of this.journals.values()) {
-      const numbered = journal.steps.filter(({ number }) => number > 0);
+      let numbered = journal.steps.filter(({ number }) => number > 0);
+      const records = [...numbered, ...(journal.rollbacks ?? [])].sort((a, b) => b.revision - a.revision);
+      const before = (revision) =>
+        numbered.find(({ number }) => number === records.find((one) => one.revision < revision)?.number);
+      const skipped = new Set(numbered);
+      for (let one = before(Infinity); one !== undefined; one = before(one.revision)) skipped.delete(one);
+      for (const step of [...skipped].slice(0, Math.max(0, numbered.length - count)))
+        Object.assign(step, { number: 0, isMerged: true });
+      numbered = numbered.filter(({ number }) => number > 0);
       if (numbered.length > count) this.raise(journal, numbered.at(-count).revision - 1);
     }
   }
@@ -76,6 +87,7 @@ class Model {
   raise(journal, floor) {
     if (floor <= journal.floor) return;
     journal.floor = floor;
+    journal.rollbacks = journal.rollbacks?.filter(({ revision }) => revision > floor);
     const inEffect = journal.steps.findLast(({ revision }) => revision <= floor);
     journal.steps = journal.steps.filter((step) => step.revision > floor || (step === inEffect && step.isMerged));
   }

@@ -234,8 +234,11 @@ test("an erasure drops the past and the types of deleted keys up to its revision
   const marks = ["<one>", "<two>", "<why>", "app/first", "gone/", "<three>"];
   expect(marks.filter(isInImage)).toEqual(marks);
   apply(store, { kind: "erase", revision: erased });
-  expect(marks.filter(isInImage)).toEqual(["<three>"]);
+  // The delete is a hotfix until the second deployment.
+  expect(marks.filter(isInImage)).toEqual(["app/first", "<three>"]);
+  expect(lastWriteOf(reopened(store), "app/first").isDelete).toBe(true);
   apply(store, { kind: "erase", revision: 2 ** 50 }, del("app/b"), deploy("app/", [put("app/c", "5")]));
+  expect(marks.filter(isInImage)).not.toContain("app/first");
   compactAll(store);
   expect([isInImage("<three>"), lastWriteOf(store, "app/b").isDelete]).toEqual([false, true]);
   expect(deploymentsOf(store)[0].deployments.map(({ number }) => number)).toEqual([3]);
@@ -272,3 +275,19 @@ test("a rescue gives up the past that needs a corrupt value, and deletes no inta
     values[2],
   ]);
 });
+
+test("any number of undone deployments takes bounded memory, and leaves the good deployments", () => {
+  const store = new Store();
+  const typed = (type) => ({ kind: "types", changes: [{ key: bytes("app/a"), type: keyTypeOf(type) }] });
+  for (const value of ["older", "good"]) apply(store, deploy("app/", [put("app/a", value), typed("string")]));
+  const sizeAfterFailures = () => {
+    for (let round = 0; round < 120; round++) {
+      apply(store, deploy("app/", [put("app/a", "1".repeat(editLimits.bytesMax / 64)), typed("number")]));
+      apply(store, deploy("app/", [put("app/a", "good"), typed("string")], { restores: 2 }), compact(2 ** 50));
+    }
+    const { past, types } = store.state.keys;
+    return [past.indexBytes, past.kept.size, past.journalStates()[0].gaps.length, types.bytes];
+  };
+  expect(sizeAfterFailures()).toEqual(sizeAfterFailures());
+  expect([2, 3].map((revision) => valueAt(reopened(store), "app/a", revision))).toEqual(["older", "good"]);
+}, 60_000);

@@ -146,7 +146,7 @@ function markJson({ prefix, number, status }: Mark): object {
 
 function markText({ prefix, number, status }: Mark, request: HistoryRequest): string {
   const isListed = request.key === undefined && compareBytes(prefix, rangeOf(request).start) === 0;
-  const name = `deployment ${number}${isListed ? "" : ` of ${escapeBytes(prefix)}`}`;
+  const name = `${number === 0 ? "no deployment" : `deployment ${number}`}${isListed ? "" : ` of ${escapeBytes(prefix)}`}`;
   return status === null ? `rollback to ${name}` : status === "superseded" ? name : `${name}, ${statusTexts[status]}`;
 }
 

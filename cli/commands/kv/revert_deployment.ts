@@ -125,6 +125,11 @@ function reportRestored(
     { deployment, restored, deleted, revision, ...hotfixesJson(outcome) },
     `restored ${restored} keys, deleted ${deleted} rev=${revision} deployment=${deployment}`,
   );
+  if (restored + deleted === 0 && request.deployment === undefined)
+    noteCommand(
+      [`deployment ${deployment} has the same keys; to go further back: `, kvCommand("revert", request, [])],
+      context,
+    );
   if (revision === plan.revision || !isInteractive(context)) return;
   const replaced = numbered(chosen.deployed, numberAt(chosen.deployed));
   // No deployment has the hotfixes.
@@ -151,7 +156,10 @@ async function choose(
   return chooseDeployment(client, { prefix, number, action: subcommand }, {}).catch((error: unknown) => {
     if (!(error instanceof ProaError) || number !== undefined || !["NOT_FOUND", "UPGRADE_NEEDED"].includes(error.code))
       throw error;
-    if (commandsIn(error.hintParts).some((command) => isCommand(command, "kv diff"))) throw error;
+    if (
+      commandsIn(error.hintParts).some((command) => isCommand(command, "kv diff") || isCommand(command, "kv history"))
+    )
+      throw error;
     const byTime = ["; to see the changes of the last ten minutes: ", kvCommand("diff", request, ["--at", "10m"])];
     throw error.with({ hint: [...error.hintParts, ...byTime] });
   });

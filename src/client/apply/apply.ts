@@ -167,7 +167,7 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
       needsAdoptable ? adoptableIn(store, { revision: until, unchanged }, options) : [],
       deploymentsOf(store, request, options),
     ]);
-    const current = deployments[0]?.number ?? null;
+    const current = deployments[0]?.number || null;
     const isFirst = current === null && plan.changes.length === 0 && (await keepsDeployments(store, options));
     const state = { plan, unchanged, undeployed, current, isFirst };
     const preparedFor = (scope: RecordScope): Prepared => {
@@ -214,7 +214,7 @@ function additionsOf(request: ApplyRequest, state: PrefixState, scope: RecordSco
   const records = plan.records.filter(
     ({ key, isRequired }) => scope === "all" || isRequired || writtenKeys.has(keyText(key)),
   );
-  const deployment = scope === "all" && !noDeployment ? { prefix, restores: restores ?? 0 } : null;
+  const deployment = scope === "all" && !noDeployment ? { prefix, restores: restores ?? 0, undoneTo: 0 } : null;
   // The write of a hotfix would adopt it.
   const spared = new Set(noAdopt ? undeployed : []);
   const unchanged = state.unchanged.filter((planned) => !spared.has(planned));

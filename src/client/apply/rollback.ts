@@ -45,25 +45,28 @@ export async function chooseDeployment(
   const target = numbered(deployed, wanted);
   if (target !== null) return { deployed, target };
   const kept = listDeployments([deployed]).map((one) => one.number);
-  const [newest = 0, oldest = 0] = [kept[0], kept.at(-1)];
   const name = displayKey(prefix);
-  const first = wanted === null && numberAt(deployed) === 1 ? numbered(deployed, 1) : null;
-  if (first !== null) {
-    const before = proa`kv diff ${prefixWords(prefix)} --rev ${first.revision - 1}`;
-    throw notFound(action, `deployment 1 is in effect, and ${name} has none before it`, [
-      "to compare with the keys before it: ",
-      before,
-    ]);
+  const list = ["to list the deployments: ", listCommand(prefix)];
+  if (number !== undefined) {
+    if (number > (kept[0] ?? 0)) throw notFound(action, `${name} has no deployment ${number}`, list);
+    const hint = ["the setting history_deployments keeps more; ", ...list];
+    throw notFound(action, `deployment ${number} of ${name} is no longer kept`, hint);
   }
-  if ((wanted ?? 0) > newest)
-    throw notFound(action, `${name} has no deployment ${wanted}`, ["to list the deployments: ", listCommand(prefix)]);
-  const missing = wanted === null ? `the deployment before ${numberAt(deployed)}` : `deployment ${wanted}`;
-  const hint = `${kept.length === 1 ? `only deployment ${newest} is` : `deployments ${oldest} to ${newest} are`} kept`;
-  throw notFound(
-    action,
-    `${missing} of ${name} is no longer kept`,
-    `${hint}; the setting history_deployments keeps more`,
-  );
+  const current = numbered(deployed, numberAt(deployed));
+  if (current === null) throw notFound(action, `no kept deployment of ${name} is in effect`, list);
+  const isFirst = current.number === 1 || (wanted === null && deployed.deployments.at(-1) !== current);
+  const problem = isFirst
+    ? `deployment ${current.number} is in effect, and ${name} has none before it`
+    : `the deployment before ${current.number} of ${name} is no longer kept`;
+  // The state before a kept deployment is always kept.
+  const before = [...prefixWords(prefix), "--rev", String(current.revision - 1)];
+  const empty = prefix.length === 0 ? ["--allow-empty-prefix"] : [];
+  throw notFound(action, problem, [
+    `to compare with the keys before deployment ${current.number}: `,
+    proa`kv diff ${before}`,
+    "; to restore them: ",
+    proa`kv revert ${before} ${empty}`,
+  ]);
 }
 
 /** `prefixes` are the deployed prefixes that overlap `prefix`. */

@@ -2,7 +2,13 @@
 import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
 import { jsonBytes } from "../../lib/key_text.ts";
 import { timeText } from "../../lib/moment.ts";
-import type { DeploymentOperation, DeploymentsResponse, KeyRange, StoredDeployment } from "../../wire/mod.ts";
+import {
+  type DeploymentOperation,
+  type DeploymentsResponse,
+  type KeyRange,
+  restoresNone,
+  type StoredDeployment,
+} from "../../wire/mod.ts";
 
 /** A prefix with its deployments and rollbacks, newest first. */
 export type DeployedPrefix = DeploymentsResponse["prefixes"][number];
@@ -51,9 +57,9 @@ export function numbered({ deployments }: DeployedPrefix, number: number | null)
   return deployments.find((one) => !one.isRollback && one.number === number) ?? null;
 }
 
-/** The number of the deployment that was in effect at `revision`; null before the oldest record. */
+/** The number of the deployment that was in effect at `revision`; null for none, and before the oldest record. */
 export function numberAt({ deployments }: DeployedPrefix, revision = Infinity): number | null {
-  return deployments.find((one) => one.revision <= revision)?.number ?? null;
+  return deployments.find((one) => one.revision <= revision)?.number || null;
 }
 
 /**
@@ -70,12 +76,12 @@ export function restoredBy(
   prefixes: readonly DeployedPrefix[],
   range: KeyRange,
   { from, until }: { readonly from: number; readonly until: number },
-): DeploymentOperation | null {
+): Omit<DeploymentOperation, "undoneTo"> | null {
   const deployed = prefixes.find(({ prefix }) => compareBytes(prefix, range.start) === 0 && endsAt(prefix, range.end));
   // Such a revert keeps the changes of the newer deployments.
   if (deployed === undefined || numberAt(deployed, until) !== numberAt(deployed)) return null;
   const number = numberAt(deployed, from);
-  return number === null || number === numberAt(deployed) ? null : { prefix: deployed.prefix, restores: number };
+  return number === numberAt(deployed) ? null : { prefix: deployed.prefix, restores: number ?? restoresNone };
 }
 
 function endsAt(prefix: Uint8Array, end: Uint8Array | null): boolean {

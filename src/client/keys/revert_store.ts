@@ -11,7 +11,7 @@ import { SentWrites } from "../sent_writes.ts";
 import { restoredBy } from "./deployments.ts";
 import type { DifferenceReader } from "./differences.ts";
 import type { KeyStore } from "./key_store.ts";
-import type { RevertStore } from "./revert.ts";
+import type { KeyState, RevertStore, RevertTxn } from "./revert.ts";
 import { rangeOf, type Selection } from "./selection.ts";
 import { type RecordingTxn, type TxnOutcome, withRecords } from "./txn.ts";
 import { readDeployments, readTypes } from "./types.ts";
@@ -51,30 +51,61 @@ export function revertStoreOf(
   const rollbackOf = async (): Promise<DeploymentOperation | null> => {
     if (atomic === undefined) return null;
     const range = rangeOf(atomic.selection);
-    return restoredBy(await readDeployments(client, range, limits), range, atomic);
+    const restored = restoredBy(await readDeployments(client, range, limits), range, atomic);
+    return restored && { ...restored, undoneTo: deployedRevision ?? 0 };
+  };
+  /** The hotfixes that the reverted revisions have written again unchanged. Unless the revert writes them too, they count as deployed. */
+  const adoptedBeside = async ({ then }: RevertTxn): Promise<readonly KeyState[]> => {
+    if (atomic === undefined) return [];
+    const written = new Set(then.map((step) => keyText(keyOf(step))));
+    const rewritten: KeyState[] = [];
+    for await (const item of client.scan(atomic.selection, limits)) {
+      const isReverted = item.modRevision > atomic.from && item.modRevision <= atomic.until;
+      if (isReverted && item.lease === 0 && !written.has(keyText(item.key))) rewritten.push(item);
+    }
+    return (await withHotfix(client, rewritten, { ...limits, revision: atomic.from })).map(({ item }) => item);
+  };
+  const send = async (
+    { types, ...steps }: RevertTxn,
+    size: SizeOptions,
+    rollback: DeploymentOperation | null,
+  ): Promise<TxnOutcome> => {
+    const annotation = await annotationFor(steps.then.map(keyOf));
+    const records = new ByteWriter();
+    if (types.length > 0) writeTypeChanges(records, types);
+    if (rollback !== null) writeDeployment(records, rollback);
+    const txn = { ...steps, [withRecords]: records.peek() };
+    return sent.track(client.txn(txn, { ...size, ...limits, ...annotation }), ({ succeeded }) => succeeded);
+  };
+  /** Null if the revert is no rollback, or cannot be recorded as one. */
+  const sendAsRollback = async (own: RevertTxn, size: SizeOptions): Promise<TxnOutcome | null> => {
+    const rollback = await rollbackOf();
+    if (rollback === null) return null;
+    const adopted = own.then.length === 0 ? [] : await adoptedBeside(own);
+    const txn = {
+      if: [...own.if, ...adopted.map(({ key, modRevision }) => ({ key, modRevision }))],
+      then: [...own.then, ...adopted.map(({ key, value }) => ({ put: key, value, lease: 0 }))],
+      types: own.types,
+    };
+    return send(txn, adopted.length > 0 ? { large: true } : size, rollback).catch((error: unknown) => {
+      // Only a user who may write the whole prefix may record a rollback, and the largest values fit only into a put.
+      if (!(error instanceof NotAppliedError) || !["FORBIDDEN", "TOO_LARGE"].includes(error.code)) throw error;
+      return null;
+    });
   };
   return {
     get: (key) => client.get(key, limits),
     async put(key, value, options) {
+      const then = [{ put: key, value, lease: options.lease ?? 0 }];
+      const recorded = await sendAsRollback(
+        { if: [{ key, modRevision: options.ifRevision ?? 0 }], then, types: [] },
+        { large: true },
+      );
+      if (recorded !== null) return recorded.succeeded ? { ok: true, revision: recorded.revision } : { ok: false };
       const annotation = await annotationFor([key]);
       return sent.track(client.put(key, value, { ...options, ...limits, ...annotation }), ({ ok }) => ok);
     },
-    async txn({ types, ...steps }, size) {
-      const annotation = await annotationFor(steps.then.map((step) => ("put" in step ? step.put : step.delete)));
-      const send = (rollback: DeploymentOperation | null): Promise<TxnOutcome> => {
-        const records = new ByteWriter();
-        if (types.length > 0) writeTypeChanges(records, types);
-        if (rollback !== null) writeDeployment(records, rollback);
-        const txn = { ...steps, [withRecords]: records.peek() };
-        return sent.track(client.txn(txn, { ...size, ...limits, ...annotation }), ({ succeeded }) => succeeded);
-      };
-      const rollback = await rollbackOf();
-      return send(rollback).catch((error: unknown) => {
-        // Only a user who may write the whole prefix may record a rollback.
-        if (rollback === null || !(error instanceof NotAppliedError) || error.code !== "FORBIDDEN") throw error;
-        return send(null);
-      });
-    },
+    txn: async (txn, size) => (await sendAsRollback(txn, size)) ?? send(txn, size, null),
     async typesOf(keys) {
       const sorted = keys.toSorted((a, b) => compareBytes(a, b));
       const [start, last] = [sorted[0], sorted.at(-1)];
@@ -92,6 +123,10 @@ export function revertStoreOf(
       return ended;
     },
   };
+}
+
+function keyOf(step: RevertTxn["then"][number]): Uint8Array {
+  return "put" in step ? step.put : step.delete;
 }
 
 /** The reads of a comparison through `client`, with `limits` for each request. */

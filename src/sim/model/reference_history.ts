@@ -1,7 +1,7 @@
 /** Computes the expected responses to queries from the complete list of changes. */
 import { isDeepStrictEqual } from "node:util";
 import type { KeyType } from "../../lib/value_types.ts";
-import { around, showsAny, floorOf, overlapping, type Past } from "./reference_past.ts";
+import { around, deployedUpTo, inEffectAt, showsAny, floorOf, overlapping, type Past } from "./reference_past.ts";
 import type { Turn } from "../../wire/mod.ts";
 import type {
   RangeHistoryQuery,
@@ -166,11 +166,36 @@ export function keptChanges(view: HistoricalView, key: string): readonly Change[
   const pasts = around(view.pasts, spanOf({ key }));
   if (pasts.length === 0) return [];
   const changes = view.changesAfter(0).filter((change) => change.key === key && isUnleased(change));
+  let hasOlder = false;
   return changes.filter(({ revision, version }, at) => {
     const end = changes[at + 1]?.revision ?? Infinity;
-    return pasts.some((past) =>
-      version?.lease === 0 ? showsAny(past, revision, end) : revision > past.floor && showsAny(past, revision),
+    const isKept = pasts.some(
+      (past) =>
+        ((hasOlder || version?.lease === 0) && showsAny(past, revision, end)) ||
+        (revision > past.floor && showsAny(past, revision)) ||
+        past.spared.some((one) => one.key === key && one.revision === revision),
     );
+    hasOlder ||= isKept;
+    return isKept;
+  });
+}
+
+/** The deletes that an erasure up to `revision` spares: those of deployed keys, by hand, that no deployment has accepted. */
+export function sparedDeletes(view: HistoricalView, revision: number): Past["spared"] {
+  return [...new Set(view.changesAfter(0).map(({ key }) => key))].flatMap((key) => {
+    const pasts = around(view.pasts, spanOf({ key }));
+    const all = view.changesAfter(0).filter((change) => change.key === key);
+    const erased = keptChanges(view, key).filter((change) => change.revision <= revision);
+    const last = erased.at(-1);
+    if (last?.version !== null || last.annotation?.isDeployment === true) return [];
+    if (pasts.some((past) => (inEffectAt(past, revision)?.revision ?? 0) >= last.revision)) return [];
+    const wasDeployed = ({ version, revision: at }: Change, past: Past): boolean =>
+      version?.lease === 0
+        ? version.createRevision <= deployedUpTo(past, (all.find((one) => one.revision > at)?.revision ?? 0) - 1)
+        : past.spared.some((one) => one.key === key && one.revision === at);
+    return erased.some((change) => pasts.some((past) => wasDeployed(change, past)))
+      ? { key, revision: last.revision }
+      : [];
   });
 }
 

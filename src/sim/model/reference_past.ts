@@ -1,9 +1,10 @@
 /** The recorded types and the kept deployments: an independent model of src/store/key_types.ts and src/store/past. */
 import { isDeepStrictEqual } from "node:util";
 import type { KeyType } from "../../lib/value_types.ts";
+import { restoresNone } from "../../wire/mod.ts";
 import { isIn, type KeySpan, spanOfPrefix } from "../workload/operations.ts";
 import type { Deployment } from "../workload/queries.ts";
-import type { TypeEntry } from "../workload/records.ts";
+import type { Records, TypeEntry } from "../workload/records.ts";
 
 /** Only an erasure removes one from the model. */
 export interface TypeChange extends TypeEntry {
@@ -17,11 +18,15 @@ export interface Past {
   readonly floor: number;
   /** The number of the newest deployment, which an erasure may have removed. */
   readonly lastNumber: number;
+  /** The revision of the newest deployment or rollback up to the floor. */
+  readonly deployedAt: number;
+  /** The deletes by hand that an erasure has spared. */
+  readonly spared: readonly { readonly key: string; readonly revision: number }[];
   /** With the rollbacks, newest first. */
   readonly deployments: readonly Deployment[];
   /** The other revisions that have changed a key without a lease, oldest first. */
   readonly edits: readonly number[];
-  /** The revisions from `from` up to, but not including, `to` belong to a merged edit, and are not readable. */
+  /** The revisions from `from` up to, but not including, `to` belong to a merged edit or a dropped deployment, and are not readable. */
   readonly merged: readonly { readonly from: number; readonly to: number }[];
 }
 
@@ -54,34 +59,73 @@ export function withTypes(
 /** `pasts` after a revision that has deployed `prefix`, or has restored one of its deployments. */
 export function withDeployment(
   pasts: readonly Past[],
-  { prefix, restores }: { readonly prefix: string; readonly restores: number },
+  { prefix, restores, undoneTo = 0 }: NonNullable<Records["deployment"]>,
   origin: Pick<Deployment, "revision" | "author" | "message">,
 ): readonly Past[] {
   const old = pasts.find((one) => one.prefix === prefix) ?? {
     prefix,
     floor: origin.revision - 1,
     lastNumber: 0,
+    deployedAt: 0,
+    spared: [],
     deployments: [],
     edits: [],
     merged: [],
   };
   const isRollback = restores > 0;
-  if (restores > old.lastNumber) return pasts;
+  const restored = restores === restoresNone ? 0 : restores;
+  if (isRollback && (restored > old.lastNumber || old.lastNumber === 0)) return pasts;
   const lastNumber = old.lastNumber + (isRollback ? 0 : 1);
-  const deployments = [{ number: restores || lastNumber, isRollback, ...origin }, ...old.deployments];
+  const deployments = [
+    { number: isRollback ? restored : lastNumber, isRollback, undoneTo: isRollback ? undoneTo : 0, ...origin },
+    ...old.deployments,
+  ];
   return [...pasts.filter((one) => one !== old), { ...old, lastNumber, deployments }].sort((a, b) =>
     a.prefix < b.prefix ? -1 : 1,
   );
 }
 
-/** Keeps the newest `count` deployments of each prefix. */
+/** Keeps `count` deployments of each prefix. Those that going back skips go first, and then the oldest. */
 export function evicted(pasts: readonly Past[], count: number): readonly Past[] {
   if (pasts.every((past) => count > 0 && numbered(past).length <= count)) return pasts;
-  return pasts.flatMap((past) => {
+  return pasts.flatMap((whole) => {
     if (count === 0) return [];
+    const reached = reachedFrom(whole, Infinity);
+    const skipped = numbered(whole).filter((one) => !reached.includes(one));
+    const past = skipped
+      .toReversed()
+      .slice(0, Math.max(0, numbered(whole).length - count))
+      .reduce(without, whole);
     const kept = numbered(past);
     return kept.length <= count ? past : withFloor(past, (kept[count - 1]?.revision ?? 0) - 1);
   });
+}
+
+/** The kept deployment that is in effect at `revision`. */
+export function inEffectAt(past: Pick<Past, "deployments">, revision: number): Deployment | undefined {
+  const number = past.deployments.find((one) => one.revision <= revision)?.number;
+  return numbered(past).find((one) => one.number === number);
+}
+
+/** The revision of the newest deployment or rollback up to `revision`. */
+export function deployedUpTo(past: Past, revision: number): number {
+  return past.deployments.find((one) => one.revision <= revision)?.revision ?? past.deployedAt;
+}
+
+function reachedFrom(past: Past, revision: number): readonly Deployment[] {
+  const inEffect = inEffectAt(past, revision);
+  return inEffect === undefined ? [] : [inEffect, ...reachedFrom(past, inEffect.revision - 1)];
+}
+
+/** The revisions of a dropped deployment become unreadable, and so does the state that was kept only for its undo. */
+function without(past: Past, dropped: Deployment): Past {
+  const deployments = past.deployments.filter((one) => one !== dropped);
+  const needed = [...past.edits, ...numbered({ deployments }).flatMap(({ revision }) => [revision - 1, revision])];
+  const earlier = Math.max(0, ...needed.filter((one) => one < dropped.revision));
+  const later = needed.filter((one) => one >= dropped.revision);
+  const from = Math.min(dropped.revision, ...past.merged.flatMap(({ to }) => (to > earlier ? to : [])));
+  const to = later.length > 0 ? Math.min(...later) : (deployments[0]?.revision ?? from);
+  return { ...past, deployments, merged: [...past.merged, { from, to }] };
 }
 
 export function withFloor(past: Past, floor: number): Past {
@@ -89,6 +133,7 @@ export function withFloor(past: Past, floor: number): Past {
   return {
     ...past,
     floor,
+    deployedAt: deployedUpTo(past, floor),
     deployments: past.deployments.filter(({ revision }) => revision > floor),
     edits: past.edits.filter((revision) => revision > floor),
     merged: past.merged.filter(({ to }) => to > floor),

@@ -23,7 +23,15 @@ import {
   spanOf,
   spanOfPrefix,
 } from "../workload/operations.ts";
-import { type Change, type Gap, isUnleased, keptChanges, oldestOf, versionsOf } from "./reference_history.ts";
+import {
+  type Change,
+  type Gap,
+  isUnleased,
+  keptChanges,
+  oldestOf,
+  sparedDeletes,
+  versionsOf,
+} from "./reference_history.ts";
 import { simulation } from "../../lib/simulation.ts";
 import {
   evicted,
@@ -151,7 +159,11 @@ export class ReferenceStore {
     const floor = Math.min(revision, this.compactedRevision);
     const remains = ({ prefix, deployments, edits, merged }: Past): boolean =>
       [deployments, edits, merged, this.find(spanOfPrefix(prefix))].some(({ length }) => length > 0);
-    const pasts = this.pasts.map((past) => withFloor(past, floor)).filter(remains);
+    const later = this.pasts.flatMap((past) => past.spared.filter((one) => one.revision > floor));
+    const spared = [...new Set(later), ...sparedDeletes(this, floor)];
+    const pasts = this.pasts
+      .map((past) => ({ ...withFloor(past, floor), spared: spared.filter(({ key }) => key.startsWith(past.prefix)) }))
+      .filter(remains);
     if (!isDeepStrictEqual(pasts, this.pasts)) this.pasts = pasts;
     const isUnused = ({ key }: TypeChange): boolean => {
       const oldest = oldestOf(this, spanOf({ key }));

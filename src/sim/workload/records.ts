@@ -15,7 +15,7 @@ export interface TypeEntry {
 export interface Records {
   readonly types?: readonly TypeEntry[] | undefined;
   /** With `restores` above 0, a rollback to the deployment of that number. */
-  readonly deployment?: { readonly prefix: string; readonly restores: number } | undefined;
+  readonly deployment?: { readonly prefix: string; readonly restores: number; readonly undoneTo?: number } | undefined;
 }
 
 /** The keys of a run with records. Some of them are also prefixes. */
@@ -30,7 +30,9 @@ export function drawRecords(random: Random, keys: readonly string[]): Records {
   const prefix = happens(random, 0.02) ? "" : pick(random, deployedPrefixes);
   return {
     ...(happens(random, 0.6) && { types: typed.map(entryOf) }),
-    ...(happens(random, 0.7) && { deployment: { prefix, restores: happens(random, 0.25) ? random.integer(1, 5) : 0 } }),
+    ...(happens(random, 0.7) && {
+      deployment: { prefix, restores: happens(random, 0.25) ? pick(random, [1, 2, 3, 4, 5, wire.restoresNone]) : 0 },
+    }),
   };
 }
 
@@ -43,7 +45,7 @@ export function writeRecords(branch: ByteWriter, { types, deployment }: Records 
   const changes = types?.map(({ key, type }) => ({ key: wire.keyBytes(key), type }));
   if (changes !== undefined) wire.writeTypeChanges(branch, changes);
   if (deployment !== undefined)
-    wire.writeDeployment(branch, { ...deployment, prefix: wire.keyBytes(deployment.prefix) });
+    wire.writeDeployment(branch, { undoneTo: 0, ...deployment, prefix: wire.keyBytes(deployment.prefix) });
 }
 
 export function isRecordKind(kind: wire.CommandKind): boolean {
@@ -57,8 +59,11 @@ export function recordsIn(branch: Uint8Array): Records {
       const types = decode(wire.typeChanges, cursor.body()).map(({ key, type }) => ({ key: wire.keyText(key), type }));
       records = { ...records, types };
     } else if (cursor.kind === "deployment") {
-      const { prefix, restores } = decode(wire.deploymentOperation, cursor.body());
-      records = { ...records, deployment: { prefix: wire.keyText(prefix), restores } };
+      const { prefix, restores, undoneTo } = decode(wire.deploymentOperation, cursor.body());
+      records = {
+        ...records,
+        deployment: { prefix: wire.keyText(prefix), restores, ...(undoneTo > 0 && { undoneTo }) },
+      };
     }
   }
   return records;

@@ -44,6 +44,7 @@ const storedJournal = fields({
   prefix: shortBytes,
   floor: u53,
   lastNumber: u53,
+  deployedAt: u53,
   deployments: list(u32, storedDeployment),
   edits: list(u32, fields({ revision: u53, second: optionalU53, bytes: u53 })),
   gaps: list(u32, fields({ from: u53, to: endRevision })),

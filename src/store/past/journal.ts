@@ -34,6 +34,7 @@ export interface JournalState {
   readonly prefix: Uint8Array;
   readonly floor: number;
   readonly lastNumber: number;
+  readonly deployedAt: number;
   readonly deployments: readonly KeptDeployment[];
   readonly edits: readonly Edit[];
   readonly gaps: readonly Span[];
@@ -51,10 +52,12 @@ export class Journal {
   floor: number;
   /** The number of the newest deployment, also after it was erased. */
   private lastNumber = 0;
+  /** The revision of the newest deployment or rollback up to the floor; 0 for none. */
+  private deployedAt = 0;
   /** With the rollbacks. Replaced, never changed, like {@link gaps}. */
   deployments: readonly KeptDeployment[] = [];
   /**
-   * The revisions of merged edits, which cannot be read. The last gap is endless if the newest edit was merged. An edit just
+   * The revisions of merged edits and dropped deployments, in order, which cannot be read. The last gap is endless if the newest edit was merged. An edit just
    * before a deployment leaves an empty gap, which shows that its time is unknown.
    */
   private gaps: readonly Span[] = [];
@@ -75,6 +78,7 @@ export class Journal {
   static restored(state: JournalState, writtenAt: (revision: number) => readonly KeptVersion[]): Journal {
     const journal = new Journal(state.prefix, state.floor);
     journal.lastNumber = state.lastNumber;
+    journal.deployedAt = state.deployedAt;
     journal.deployments = state.deployments;
     journal.gaps = state.gaps;
     for (const edit of state.edits) journal.addEdit({ ...edit, written: writtenAt(edit.revision) });
@@ -83,8 +87,8 @@ export class Journal {
 
   /** Unaffected by later changes. */
   get state(): JournalState {
-    const { prefix, floor, lastNumber, deployments, gaps } = this;
-    return { prefix, floor, lastNumber, deployments, gaps, edits: this.edits.slice() };
+    const { prefix, floor, lastNumber, deployedAt, deployments, gaps } = this;
+    return { prefix, floor, lastNumber, deployedAt, deployments, gaps, edits: this.edits.slice() };
   }
 
   get isEmpty(): boolean {
@@ -122,9 +126,16 @@ export class Journal {
 
   /** Whether any of these revisions is readable. */
   showsAny({ from, to }: Span): boolean {
-    let first = Math.max(from, this.floor);
-    for (const gap of this.gaps) if (gap.from <= first && first < gap.to) first = gap.to;
-    return first < to;
+    const { gaps } = this;
+    const first = Math.max(from, this.floor);
+    let [low, high] = [0, gaps.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((gaps[middle]?.from ?? 0) <= first) low = middle + 1;
+      else high = middle;
+    }
+    // No two gaps touch.
+    return Math.max(first, gaps[low - 1]?.to ?? 0) < to;
   }
 
   /** Ends an endless gap. Call it before the changes of a revision are recorded. */
@@ -133,16 +144,19 @@ export class Journal {
     if (last?.to === Infinity) this.gaps = this.gaps.with(-1, { from: last.from, to: revision });
   }
 
-  addDeployment(origin: Omit<KeptDeployment, "number" | "isRollback">): void {
+  addDeployment(origin: Omit<KeptDeployment, "number" | "isRollback" | "undoneTo">): void {
     this.resumeAt(origin.revision - 1);
-    this.deployments = [...this.deployments, { ...origin, number: ++this.lastNumber, isRollback: false }];
+    this.deployments = [...this.deployments, { ...origin, number: ++this.lastNumber, isRollback: false, undoneTo: 0 }];
   }
 
   /** Ignores a number that was never given. The undo of a deployment can return to a number that it has evicted. */
   addRollback(rollback: Omit<KeptDeployment, "isRollback">): void {
     const { deployments } = this;
     if (rollback.number > this.lastNumber) return;
-    const evicted = deployments.filter(({ isRollback }) => isRollback).at(-rollbacksMax);
+    // The last rollback before a deployment stays, because it tells what that deployment has replaced.
+    const evicted = deployments
+      .filter((one, at) => one.isRollback && deployments[at + 1]?.isRollback !== false)
+      .at(-rollbacksMax);
     this.deployments = [...deployments.filter((one) => one !== evicted), { ...rollback, isRollback: true }];
   }
 
@@ -154,9 +168,10 @@ export class Journal {
 
   /**
    * Merges the oldest edit, if the edits exceed their limits. Returns the versions that it has written and those that the
-   * following edit has written: the first, and the predecessors of the second, may no longer be needed.
+   * following edit has written: the first, and the predecessors of the second, may no longer be needed. The second
+   * is null if a dropped deployment follows, whose versions are unknown.
    */
-  mergeExcess(): { readonly merged: readonly KeptVersion[]; readonly following: readonly KeptVersion[] } | null {
+  mergeExcess(): { readonly merged: readonly KeptVersion[]; readonly following: readonly KeptVersion[] | null } | null {
     const { edits, gaps } = this;
     const [oldest, next] = edits;
     if (oldest === undefined) return null;
@@ -166,20 +181,53 @@ export class Journal {
     const deployment = this.deployments.find(({ revision, isRollback }) => revision > oldest.revision && !isRollback);
     // The state before a deployment stays, so that the deployment can be undone.
     const to = Math.min(next?.revision ?? Infinity, (deployment?.revision ?? Infinity) - 1);
-    const last = gaps.at(-1);
-    if (last?.to === oldest.revision) this.gaps = gaps.with(-1, { from: last.from, to });
-    else this.gaps = [...gaps, { from: oldest.revision, to }];
-    return { merged: oldest.written, following: next?.revision === to ? next.written : [] };
+    const isBeforeDropped = gaps.some(({ from }) => oldest.revision < from && from <= to);
+    this.addGap({ from: oldest.revision, to });
+    return { merged: oldest.written, following: isBeforeDropped ? null : next?.revision === to ? next.written : [] };
+  }
+
+  /** While more than `count` deployments are left, drops the oldest that going back skips. Returns whether it has dropped any. */
+  dropSkipped(count: number): boolean {
+    const dropped = this.skipped().slice(0, Math.max(0, this.numbered.length - count));
+    for (const deployment of dropped) {
+      const { revision } = deployment;
+      this.deployments = this.deployments.filter((one) => one !== deployment);
+      const needed = [
+        ...this.edits.map((one) => one.revision),
+        ...this.numbered.flatMap((one) => [one.revision - 1, one.revision]),
+      ];
+      const earlier = Math.max(0, ...needed.filter((one) => one < revision));
+      const later = needed.filter((one) => one >= revision);
+      // The state before the deployment goes too, if it was kept only for its undo.
+      const from = this.gaps.find(({ to }) => earlier < to && to <= revision)?.to ?? revision;
+      this.addGap({
+        from,
+        to: later.length > 0 ? Math.min(...later) : (this.deployments.at(-1)?.revision ?? revision),
+      });
+    }
+    return dropped.length > 0;
   }
 
   /** The floor at which `count` deployments are left. */
   floorFor(count: number): number {
-    const numbered = this.deployments.filter(({ isRollback }) => !isRollback);
+    const { numbered } = this;
     return numbered.length > count ? (numbered.at(-count)?.revision ?? 0) - 1 : this.floor;
+  }
+
+  /** The revision of the newest deployment or rollback up to `revision`, even if it was erased. */
+  deployedUpTo(revision: number): number {
+    return this.deployments.findLast((one) => one.revision <= revision)?.revision ?? this.deployedAt;
+  }
+
+  /** The revision of the deployment that is in effect at `revision`; 0 if that is not kept. */
+  inEffectAt(revision: number): number {
+    const number = this.deployments.findLast((one) => one.revision <= revision)?.number;
+    return this.numbered.find((one) => one.number === number)?.revision ?? 0;
   }
 
   raiseFloor(floor: number): void {
     this.floor = floor;
+    this.deployedAt = this.deployedUpTo(floor);
     this.deployments = this.deployments.filter(({ revision }) => revision > floor);
     // Nothing has changed since the start of an endless gap.
     this.gaps = this.gaps.filter(({ from, to }) => (to === Infinity ? from : to) > floor);
@@ -204,8 +252,32 @@ export class Journal {
       this.hashed = { deployments: this.deployments, hash: hashOfNumbers(this.deployments.flatMap(numbersOf)) };
     const deployments = [this.hashed.hash.hashHigh, this.hashed.hash.hashLow];
     const gaps = this.gaps.flatMap(({ from, to }) => [from, to === Infinity ? 0 : to]);
-    const head = [crc32(this.prefix), this.floor, this.lastNumber, ...this.editsHash.numbers()];
+    const head = [crc32(this.prefix), this.floor, this.lastNumber, this.deployedAt, ...this.editsHash.numbers()];
     return hashOfNumbers([...head, ...deployments, ...gaps]);
+  }
+
+  private get numbered(): readonly KeptDeployment[] {
+    return this.deployments.filter(({ isRollback }) => !isRollback);
+  }
+
+  /** The deployments that going back does not reach, oldest first. */
+  private skipped(): readonly KeptDeployment[] {
+    const skipped: KeptDeployment[] = [];
+    let wanted: number | null = null;
+    for (const one of this.deployments.toReversed()) {
+      wanted ??= one.number;
+      if (one.isRollback) continue;
+      if (one.number === wanted) wanted = null;
+      else skipped.push(one);
+    }
+    return skipped.reverse();
+  }
+
+  /** Joins the gaps that it touches. */
+  private addGap({ from, to }: Span): void {
+    const touched = this.gaps.filter((gap) => gap.from <= to && from <= gap.to);
+    const joined = { from: Math.min(from, touched[0]?.from ?? from), to: Math.max(to, touched.at(-1)?.to ?? to) };
+    this.gaps = [...this.gaps.filter((gap) => gap.to < from), joined, ...this.gaps.filter((gap) => gap.from > to)];
   }
 
   private dropOldestEdit(edit: Edit): void {
@@ -219,6 +291,14 @@ function hashOfEdit({ revision, second, bytes }: Edit): RecordHash {
   return hashOfNumbers([revision, second ?? 0, bytes]);
 }
 
-function numbersOf({ number, isRollback, revision, second, author, message }: KeptDeployment): readonly number[] {
-  return [number, Number(isRollback), revision, second ?? 0, crc32(utf8.encode(`${author}\0${message}`))];
+function numbersOf({
+  number,
+  isRollback,
+  undoneTo,
+  revision,
+  second,
+  author,
+  message,
+}: KeptDeployment): readonly number[] {
+  return [number, Number(isRollback), undoneTo, revision, second ?? 0, crc32(utf8.encode(`${author}\0${message}`))];
 }

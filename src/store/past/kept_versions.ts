@@ -16,7 +16,7 @@ import {
 import { hashOfNumbers, type RecordHash, StateHash } from "../state_hash.ts";
 import type { Views } from "../views/mod.ts";
 
-/** The ordinal of a version that is kept only as the state before a later change. */
+/** The ordinal of a version that is kept only as the state before a later change, and of a tombstone that an erasure has spared. */
 export const unlisted = -1;
 
 /** What an image stores beside the version itself. */
@@ -183,6 +183,18 @@ export class KeptVersions {
     this.countIn(version, -1);
     version.end = end;
     this.countIn(version, 1);
+  }
+
+  /** Replaces the version, because an open view may hold it. */
+  unlist(version: KeptVersion): void {
+    if (version.ordinal === unlisted) return;
+    const list = this.byKey.get(version.key) ?? [];
+    const replacement = { ...version, ordinal: unlisted };
+    list[list.indexOf(version)] = replacement;
+    this.byRevision.delete(version);
+    this.countIn(version, -1);
+    this.byRevision.add(replacement);
+    this.countIn(replacement, 1);
   }
 
   removeAt(key: KeyNumber, position: number): void {

@@ -8,6 +8,7 @@ import {
   type KeyRange,
   noAuthor,
   noBytes,
+  restoresNone,
 } from "../../wire/mod.ts";
 import type { KeySpace } from "../key_space.ts";
 import { type KeyNumber, noRow, type Row } from "../memory/mod.ts";
@@ -141,8 +142,7 @@ export class Past {
       this.changed.add(journal);
       yield* this.mergeExcess(journal, budget);
     }
-    if (numbered !== null && deployment !== null)
-      yield* this.raiseFloor(numbered, numbered.floorFor(deployment.keptMax), budget);
+    if (numbered !== null && deployment !== null) yield* this.evict(numbered, deployment.keptMax, budget);
   }
 
   /** Call it before the store skips the revisions between these two. */
@@ -157,13 +157,14 @@ export class Past {
   *limit(count: number, budget: WorkBudget): SlicedWork {
     const { all } = this.prefixes;
     if (count === 0) yield* this.remove(new Set(all), budget);
-    else for (const journal of all) yield* this.raiseFloor(journal, journal.floorFor(count), budget);
+    else for (const journal of all) yield* this.evict(journal, count, budget);
   }
 
-  /** Drops what only revisions before `revision` show. A prefix of which nothing is left is forgotten. */
+  /** Drops what only revisions before `revision` show, except the deletes that are hotfixes. A prefix without keys and later changes is forgotten. */
   *erase(revision: number, budget: WorkBudget): SlicedWork {
     const unused = new Set<Journal>();
     this.generation++; // the caller drops types too
+    yield* this.eachKey(everything, budget, (key) => this.spareDelete(key, revision));
     for (const journal of this.prefixes.all) {
       yield* this.raiseFloor(journal, revision, budget);
       if (journal.isEmpty && this.keys.count(journal.range) === 0) unused.add(journal);
@@ -222,7 +223,7 @@ export class Past {
   }
 
   /** Returns the journal of the prefix; null for a rollback of a prefix that has none. */
-  private addDeployment({ prefix, restores }: DeploymentOperation, second: number | null): Journal | null {
+  private addDeployment({ prefix, restores, undoneTo }: DeploymentOperation, second: number | null): Journal | null {
     const { revision, versions, history } = this.keys;
     const { author, annotation } = versions.attributionOf(history.at(history.length - 1));
     const origin = { revision, second, author, message: annotation?.message ?? "" };
@@ -234,7 +235,7 @@ export class Past {
     this.generation++;
     this.changed.add(journal);
     if (restores === 0) journal.addDeployment(origin);
-    else journal.addRollback({ ...origin, number: restores });
+    else journal.addRollback({ ...origin, number: restores === restoresNone ? 0 : restores, undoneTo });
     return journal;
   }
 
@@ -272,7 +273,8 @@ export class Past {
         this.prune(key, kept.positionAt(key, revision));
         if (budget.spendAndCheck(recordCost)) yield;
       }
-      for (const { key, revision } of step.following) {
+      if (step.following === null) yield* this.sweep(journal.range, budget);
+      for (const { key, revision } of step.following ?? []) {
         this.prune(key, kept.positionAt(key, revision - 1));
         if (budget.spendAndCheck(recordCost)) yield;
       }
@@ -297,10 +299,53 @@ export class Past {
     const isExplained = hasOlder || (to < Infinity && this.kept.isValue(version));
     const { bytes, start, end } = this.keys.table.location(version.key);
     for (let journal = this.prefixes.innermost(bytes, start, end); journal !== null; journal = journal.parent) {
-      if (from > journal.floor && journal.shows(from)) return true;
+      if (this.isSpared(version) || (from > journal.floor && journal.shows(from))) return true;
       if (isExplained && (to === Infinity || journal.showsAny({ from, to }))) return true;
     }
     return false;
+  }
+
+  /** Whether the version is a tombstone that has outlasted an erasure. */
+  private isSpared(version: KeptVersion): boolean {
+    return version.ordinal === unlisted && !this.kept.isValue(version);
+  }
+
+  /**
+   * Before an erasure up to `revision`: spares the tombstone of a deployed key that was deleted by hand, so that the next apply
+   * still finds the hotfix. Drops the spared tombstone once a newer deployment is in effect.
+   */
+  private spareDelete(key: KeyNumber, revision: number): void {
+    const { kept } = this;
+    const { table, versions } = this.keys;
+    const erased = kept.of(key).slice(0, kept.positionAt(key, revision) + 1);
+    const last = erased.at(-1);
+    if (last === undefined) return;
+    const journals = this.prefixes.covering(table.bytes(key));
+    const wasDeployed = (version: KeptVersion): boolean =>
+      kept.isValue(version)
+        ? journals.some((one) => versions.metadata(version.row).createRevision <= one.deployedUpTo(version.end - 1))
+        : this.isSpared(version);
+    const isHotfix =
+      last.row !== noRow &&
+      !kept.isValue(last) &&
+      versions.attributionOf(last.row).annotation?.isDeployment !== true &&
+      journals.every((one) => one.inEffectAt(revision) < last.revision) &&
+      erased.some(wasDeployed);
+    if (isHotfix) kept.unlist(last);
+    const [first] = erased;
+    if (first === undefined || !this.isSpared(first) || (isHotfix && first === last)) return;
+    kept.removeAt(key, 0);
+    this.prune(key, 0);
+  }
+
+  /** Keeps `count` deployments. Those that going back skips go first, so failed checks do not evict the good deployments. */
+  private *evict(journal: Journal, count: number, budget: WorkBudget): SlicedWork {
+    this.generation++;
+    if (journal.dropSkipped(count)) {
+      this.changed.add(journal);
+      yield* this.sweep(journal.range, budget);
+    }
+    yield* this.raiseFloor(journal, journal.floorFor(count), budget);
   }
 
   private *raiseFloor(journal: Journal, floor: number, budget: WorkBudget): SlicedWork {
@@ -328,19 +373,30 @@ export class Past {
   /** Drops the versions and the types of a range that are not needed. */
   private *sweep(range: KeyRange, budget: WorkBudget): SlicedWork {
     const { kept } = this;
-    const { table, types, history } = this.keys;
-    for (let { start } = range; ;) {
-      const [key] = kept.keysIn({ start, end: range.end });
-      if (key === undefined) break;
-      start = successor(table.bytes(key));
-      const cost = recordCost + checkCost * kept.of(key).length;
+    const { types, history } = this.keys;
+    yield* this.eachKey(range, budget, (key) => {
       for (let position = 0; position < kept.of(key).length; position++) this.prune(key, position);
-      if (budget.spendAndCheck(cost)) yield;
-    }
+    });
+    const isHidden = (key: string, from: number, to: number): boolean =>
+      to <= history.compactedRevision &&
+      !this.prefixes.covering(keyBytes(key)).some((one) => one.showsAny({ from, to }));
     yield* types.compact(
-      { oldestOf: this.oldestRevisionOf, compactedRevision: history.compactedRevision, range },
+      { oldestOf: this.oldestRevisionOf, compactedRevision: history.compactedRevision, range, isHidden },
       budget,
     );
+  }
+
+  /** `visit` may drop the versions of its key. */
+  private *eachKey(range: KeyRange, budget: WorkBudget, visit: (key: KeyNumber) => void): SlicedWork {
+    const { kept } = this;
+    for (let { start } = range; ;) {
+      const [key] = kept.keysIn({ start, end: range.end });
+      if (key === undefined) return;
+      start = successor(this.keys.table.bytes(key));
+      const cost = recordCost + checkCost * kept.of(key).length;
+      visit(key);
+      if (budget.spendAndCheck(cost)) yield;
+    }
   }
 
   private measure(): void {

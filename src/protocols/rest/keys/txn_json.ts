@@ -10,6 +10,7 @@ import {
   type Comparison,
   decodeQuery,
   type DeploymentOperation,
+  restoresNone,
   keyBytesMax,
   type KeyRange,
   readGetResponse,
@@ -76,10 +77,10 @@ function rollbackOf(json: unknown): DeploymentOperation | null {
     prefix.length > keyBytesMax ||
     typeof restores !== "number" ||
     !Number.isSafeInteger(restores) ||
-    restores < 1
+    restores < 0
   )
     throw invalid('rollback is not like {"prefix":"app/","restores":2}');
-  return { prefix, restores };
+  return { prefix, restores: restores || restoresNone, undoneTo: 0 };
 }
 
 /** The inverse of {@link typeRecordJson}. */

@@ -17,7 +17,7 @@ import { isIn, type KeySpan, type SimpleCommand, spanOf } from "../../workload/o
 import { compareValues, type NamedValue, namedValue, valueBytes } from "../../workload/versions.ts";
 import type { Draws } from "./draws.ts";
 import { expectCommand } from "./expectations.ts";
-import { listsOneOfEach, possibleHotfixes, writeOf } from "./hotfix_model.ts";
+import { listsOneOfEach, possibleHotfixes, possibleRollbacks, writeOf } from "./hotfix_model.ts";
 import { annotationOptionsOf, callsOf, type LibraryCall, nameIn, textOf } from "./library_calls.ts";
 import { newRequestId } from "./request_ids.ts";
 import { drawUndo } from "./undo_calls.ts";
@@ -194,7 +194,7 @@ function expectApply(store: ReferenceStore, next: ReferenceStore, apply: Apply):
   const endsWithPlan = result?.revision === store.revision;
   const { states } = draw;
   const hotfixesOf = ({ key, fate }: PlannedKey): readonly (Change | null)[] => {
-    if (fate === "retyped") return (endsWithPlan ? states : [store]).map((state) => rollbackOf(state, key));
+    if (fate === "retyped") return possibleRollbacks(key, endsWithPlan ? states : [store], draw.reference.store);
     if (endsWithPlan) return possibleHotfixes(key, { first: store, last: draw.reference.store, states });
     // The transaction proves that a stored key has not changed. A missing key can have come and gone.
     return possibleHotfixes(key, { first: fate === "added" ? draw.store : store, last: store, states });
@@ -233,14 +233,6 @@ function expectApply(store: ReferenceStore, next: ReferenceStore, apply: Apply):
   };
 }
 
-/** A change of the type alone takes back only a rollback that was no part of a deployment. */
-function rollbackOf(store: ReferenceStore, key: string): Change | null {
-  const write = store.changesAfter(0).findLast((change) => change.key === key);
-  const records = store.pasts.flatMap(({ deployments }) => deployments);
-  const isRollback = records.some((one) => one.isRollback && one.revision === write?.revision);
-  return isRollback && write?.annotation?.isDeployment !== true ? (write ?? null) : null;
-}
-
 function transactionOf(
   store: ReferenceStore,
   apply: Apply,
@@ -259,7 +251,7 @@ function transactionOf(
     .map((key) => ({ key, type: typeOf(apply, key) }))
     .filter(({ key, type }) => !isDeepStrictEqual(type, stored.get(key) ?? null));
   // A record needs a revision, and so does the first deployment. The result shows in which state the apply has looked for one.
-  const lacksDeployment = (state: ReferenceStore): boolean => deploymentsOf(state, span.start).length === 0;
+  const lacksDeployment = (state: ReferenceStore): boolean => (deploymentsOf(state, span.start)[0]?.number ?? 0) === 0;
   const keepsSome = ({ settings }: ReferenceStore): boolean => settings.history_deployments > 0;
   const test = apply.result?.revision === store.revision ? "every" : "some";
   const isFirst = isComplete && apply.draw.states[test](lacksDeployment) && apply.draw.states[test](keepsSome);

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { ProaError } from "../../../lib/errors.ts";
 import { mark } from "../../../lib/simulation.ts";
-import { annotationOf } from "../../../wire/mod.ts";
+import { annotationOf, restoresNone } from "../../../wire/mod.ts";
 import type { Change } from "../../model/reference_history.ts";
 import { deploymentsOf } from "../../model/reference_past.ts";
 import type { Records } from "../../workload/records.ts";
@@ -69,11 +69,22 @@ export function drawUndo(draw: Draws): LibraryCall | null {
       const others = changes.filter((change) => !written.includes(change));
       if (isAtomic && others.some(({ key, previous }) => !hasValueOf(previous, store.keys.get(key) ?? null)))
         return { error: "PRECONDITION_FAILED" };
-      const isDeployment =
-        options.asDeployment && restoresNoHotfix(draw, { revision: result.revision, written }, store, next);
-      const annotation = annotationOf(options.message, isDeployment) ?? undefined;
       const records = { then: recordsOf(store, next, span), else: {} };
-      store.execute({ kind: "txn", conditions: [], then: written.map(revertOf), else: [], records, annotation });
+      const adopted =
+        records.then.deployment === undefined ? [] : adoptedHotfixes(draw, result.revision, changes, { store, next });
+      const isDeployment =
+        adopted.length === 0 &&
+        options.asDeployment &&
+        restoresNoHotfix(draw, { revision: result.revision, written }, store, next);
+      const annotation = annotationOf(options.message, isDeployment) ?? undefined;
+      store.execute({
+        kind: "txn",
+        conditions: [],
+        then: [...written, ...adopted].map(revertOf),
+        else: [],
+        records,
+        annotation,
+      });
       if (written.some((change) => lacksOldType(store, change))) return { error: "a key lacks its old type" };
       if (isAtomic) return { skipped: [], revisions: undefined };
       const reports = others.map((change) => reportsOf(draw, change, nameIn(span, change.key)));
@@ -82,12 +93,32 @@ export function drawUndo(draw: Draws): LibraryCall | null {
   };
 }
 
+/** The hotfixes that the apply has adopted. A recorded undo writes them again. The next revision decides a doubt. */
+function adoptedHotfixes(
+  draw: Draws,
+  revision: number,
+  reverted: readonly Change[],
+  { store, next }: Readonly<Record<"store" | "next", ReferenceStore>>,
+): readonly Change[] {
+  const interval = { first: draw.store, last: store, until: revision - 1, states: draw.states };
+  return store.changesAfter(revision - 1).filter((change) => {
+    if (change.revision !== revision || reverted.includes(change) || store.keys.get(change.key) !== change.version)
+      return false;
+    const isWritten = next.changesAfter(store.revision).some(({ key }) => key === change.key);
+    const hotfixes = possibleHotfixes(change.key, interval);
+    return isWritten ? hotfixes.some((one) => one !== null) : !hotfixes.includes(null);
+  });
+}
+
 /** What the revision after `store` records for the prefix. */
 function recordsOf(store: ReferenceStore, next: ReferenceStore, span: KeySpan): Records {
   const [own] = deploymentsOf(next, span.start).filter(({ revision }) => revision > store.revision);
   return {
     types: next.typeChanges.filter(({ key, revision }) => revision > store.revision && isIn(key, span)),
-    deployment: own?.isRollback === true ? { prefix: span.start, restores: own.number } : undefined,
+    deployment:
+      own?.isRollback === true
+        ? { prefix: span.start, restores: own.number || restoresNone, undoneTo: own.undoneTo }
+        : undefined,
   };
 }
 
