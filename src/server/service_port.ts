@@ -30,7 +30,7 @@ import { NodeSurveys } from "../service/cluster/node_survey.ts";
 import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
 import type { ServiceContext } from "../service/context.ts";
 import { groupZero } from "../service/group.ts";
-import { Documents } from "../service/keys/documents.ts";
+import { DocumentCache } from "../service/keys/document_cache.ts";
 import type { ServiceLimits } from "../service/limits.ts";
 import { RequestCounts } from "../service/metrics/request_counts.ts";
 import { Pipeline } from "../service/pipeline.ts";
@@ -200,7 +200,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     router,
     access,
     watches,
-    documents: new Documents(),
+    documents: new DocumentCache(),
     events,
     snapshots,
     surveys,

@@ -7,7 +7,7 @@ import type { Access } from "./access/access.ts";
 import type { EventStreams } from "./cluster/event_streams.ts";
 import type { NodeSurveys } from "./cluster/node_survey.ts";
 import type { SnapshotStreams } from "./cluster/snapshot_streams.ts";
-import type { Documents } from "./keys/documents.ts";
+import type { DocumentCache } from "./keys/document_cache.ts";
 import type { ServiceLimits } from "./limits.ts";
 import type { RequestCounts } from "./metrics/request_counts.ts";
 import type { Pipeline } from "./pipeline.ts";
@@ -32,7 +32,7 @@ export interface ServiceContext {
   readonly router: Router;
   readonly access: Access;
   readonly watches: Watches;
-  readonly documents: Documents;
+  readonly documents: DocumentCache;
   readonly events: EventStreams;
   readonly snapshots: SnapshotStreams;
   readonly surveys: NodeSurveys;

@@ -8,15 +8,13 @@ import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { HistoryFilters, HistoryRequest } from "./history_revisions.ts";
-import { authorText, messageText } from "./writers.ts";
+import { authorText, messageText, statusTexts } from "./writers.ts";
 import { noDeploymentsError } from "../../../src/client/apply/rollback.ts";
 import { deploymentJson, type ListedDeployment, listDeployments } from "../../../src/client/keys/deployments.ts";
 import { readDeployments } from "../../../src/client/keys/types.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { compareBytes, prefixEnd } from "../../../src/lib/key_order.ts";
 import { instantOf, timeText } from "../../../src/lib/moment.ts";
-
-export const statusTexts = { current: "in effect", rolled_back: "rolled back", superseded: "superseded" } as const;
 
 const action = "list the deployments";
 

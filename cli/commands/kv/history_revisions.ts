@@ -10,7 +10,6 @@ import type { WithPrefix } from "../../parser/key_prefix.ts";
 import type { RequestOf } from "../index.ts";
 import { type Change, changeText } from "./changes.ts";
 import { kvCommand, typedKey, type TypedKeys } from "./hints.ts";
-import { statusTexts } from "./history_deployments.ts";
 import { keyOrRange } from "./range.ts";
 import type { Json, QueryInput } from "../../../src/api/types.ts";
 import { rangeHistory, revisionAt } from "../../../src/client/http/kv_requests.ts";
@@ -30,7 +29,7 @@ import { assert } from "../../../src/lib/assert.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { sameKeyType } from "../../../src/lib/value_types.ts";
 import { type KeyRange, keyText } from "../../../src/wire/mod.ts";
-import { authorText, messageText } from "./writers.ts";
+import { authorText, messageText, statusTexts } from "./writers.ts";
 
 export type HistoryRequest = WithPrefix<RequestOf<"kv history">>;
 

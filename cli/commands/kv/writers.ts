@@ -29,3 +29,5 @@ export function authorText(author: string | null): string {
 export function messageText(message: string): string {
   return `"${escapeText(message).replaceAll('"', '\\"')}"`;
 }
+
+export const statusTexts = { current: "in effect", rolled_back: "rolled back", superseded: "superseded" } as const;

@@ -22,8 +22,6 @@ export type { KeyFate, WantedPut } from "./planner.ts";
 /** What a prefix should hold. All keys begin with `prefix`, and no put has `ttlMs`. */
 export interface WantedKeys extends WantedPuts {
   readonly prefix: Uint8Array;
-  /** The nulls of the document, which have a record but no key. */
-  readonly nulls?: readonly { readonly key: Uint8Array; readonly type: KeyType }[];
 }
 
 export interface PlannedKey {

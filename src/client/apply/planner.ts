@@ -18,6 +18,8 @@ export interface WantedPuts {
   readonly puts: readonly WantedPut[];
   /** Keys that are neither written nor deleted. */
   readonly kept?: readonly Uint8Array[];
+  /** The nulls of the document, which have a record but no key. */
+  readonly nulls?: readonly { readonly key: Uint8Array; readonly type: KeyType }[];
 }
 
 /** A key that the command protects is `skipped` if it is wanted, whatever its value, and otherwise `leased`. */

@@ -4,8 +4,7 @@
  */
 import { type KeyType, sameKeyType } from "../../lib/value_types.ts";
 import { keyBytes, keyText, type TypeChange } from "../../wire/mod.ts";
-import type { PlannedKey, WantedKeys } from "./plan.ts";
-import type { KeyDecision } from "./planner.ts";
+import type { KeyDecision, WantedPuts } from "./planner.ts";
 
 /** A record that differs from the stored one, or that of an added key. */
 export interface PlannedRecord extends TypeChange {
@@ -29,7 +28,7 @@ export class RecordPlanner {
 
   constructor(
     private readonly stored: ReadonlyMap<string, KeyType>,
-    { puts, kept = [], nulls = [] }: WantedKeys,
+    { puts, kept = [], nulls = [] }: WantedPuts,
   ) {
     this.undecided = new Map(stored);
     this.nulls = new Map(nulls.map(({ key, type }) => [keyText(key), type]));
@@ -89,15 +88,15 @@ function recordOf(type: KeyType | undefined): KeyType | null {
  * For each null, a key of the nearest folder that has one, unless a key of that folder is `written` anyway. Every prefix
  * with that null and a key then has a write, which wakes its watchers and fails the comparisons of a concurrent apply.
  */
-export function neighboursOf(
+export function neighboursOf<Planned extends { readonly key: Uint8Array }>(
   nulls: readonly NullChange[],
-  { written, unchanged }: Readonly<Record<"written" | "unchanged", readonly PlannedKey[]>>,
-): readonly PlannedKey[] {
+  { written, unchanged }: Readonly<Record<"written" | "unchanged", readonly Planned[]>>,
+): readonly Planned[] {
   if (nulls.length === 0) return [];
   const writtenFolders = new Set(written.flatMap(({ key }) => foldersOf(key)));
-  const firstKeys = new Map<string, PlannedKey>();
+  const firstKeys = new Map<string, Planned>();
   for (const planned of unchanged) for (const folder of foldersOf(planned.key)) firstKeys.getOrInsert(folder, planned);
-  const neighbours: PlannedKey[] = [];
+  const neighbours: Planned[] = [];
   for (const { key } of nulls) {
     const nearest = foldersOf(key).find((folder) => writtenFolders.has(folder) || firstKeys.has(folder));
     const neighbour = nearest === undefined || writtenFolders.has(nearest) ? undefined : firstKeys.get(nearest);

@@ -6,7 +6,6 @@
  * its position invalid, and a write that leaves the document as it is wakes no client.
  */
 import { assert } from "../../lib/assert.ts";
-import { BoundedMap } from "../../lib/bounded_map.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
 import { mark } from "../../lib/simulation.ts";
@@ -16,8 +15,9 @@ import { type ChangesQuery, type ChangesSummary, keyText, readChangesSummary, wr
 import { type Call, query, remainingMs } from "../call.ts";
 import { operation } from "../operation.ts";
 import { watchChanges } from "../watch/watch_changes.ts";
+import type { JsonDocument, Readers, State } from "./document_cache.ts";
 import { listTypes } from "./types.ts";
-import { type DocumentRequest, type JsonDocument, readAction, renderDocument } from "./render_document.ts";
+import { type DocumentRequest, readAction, renderDocument } from "./render_document.ts";
 
 export interface DocumentCall extends DocumentRequest {
   /** Whether the caller has the document with this tag. Null if it has no document. */
@@ -41,7 +41,7 @@ export const readDocument = operation<DocumentCall, DocumentResult>({
   action: readAction,
   need: "keys",
   async run(call, request) {
-    const { clock, documents, limits } = call.context;
+    const { clock, limits } = call.context;
     const { has, waitMs, gone } = request;
     if (request.revision !== null) {
       if (waitMs > 0) throw invalidRequest(readAction, "the document of a revision never changes", "omit wait");
@@ -55,7 +55,7 @@ export const readDocument = operation<DocumentCall, DocumentResult>({
       const newest = await authorizedRevision(step, request);
       // With a leader, a large document may take the rest of the wait.
       const deadline = Math.max(step.deadline, Math.min(endsAt, clock.now() + limits.timeoutMsMax));
-      const { revision, result, document } = await documents.since({ ...step, deadline }, request, newest);
+      const { revision, result, document } = await stateSince({ ...step, deadline }, request, newest);
       const isMissing = result instanceof ProaError && result.code === "NOT_FOUND";
       const isKnown = result instanceof ProaError ? isMissing && has === null : has?.(result) === true;
       if (isKnown && clock.now() < endsAt && gone?.aborted !== true) await awaitChange(call, request, revision, endsAt);
@@ -65,84 +65,68 @@ export const readDocument = operation<DocumentCall, DocumentResult>({
   },
 });
 
-interface State {
-  readonly revision: number;
-  /** The tag, or why there is no document. */
-  readonly result: string | ProaError;
-}
-
-/** The calls that are reading one prefix. A call that waits for a change is not among them. */
-interface Readers {
-  count: number;
-  /** The text of the known state. Each call reserves the memory for its own response. */
-  document: JsonDocument | null;
-  /** Resolves when the call that updates the state has finished, in any way. */
-  updated: Promise<true> | null;
-}
-
-/** Each of these takes the size of its prefix. */
-const statesMax = 1024;
-
-/** What a node knows about the documents of all spaces. */
-export class Documents {
-  private readonly states = new BoundedMap<string, State>(statesMax);
-  private readonly readers = new Map<string, Readers>();
-
-  /** A state that is no older than `newest`, which is an {@link authorizedRevision}. It has its text unless the caller has that. */
-  async since(call: Call, request: DocumentCall, newest: number): Promise<State & Pick<Readers, "document">> {
-    const name = `${call.context.group} ${keyText(request.prefix)}`; // a space that is created again has another group
-    const readers = this.readers.getOrInsertComputed(name, () => ({ count: 0, document: null, updated: null }));
-    readers.count++;
-    try {
-      for (;;) {
-        const state = this.states.get(name);
-        const { document, updated } = readers;
-        const isUsable =
-          state !== undefined &&
-          (document !== null || state.result instanceof ProaError || request.has?.(state.result) === true);
-        if (isUsable && state.revision >= newest) {
-          // Another caller may have read changes that followed a revocation of this caller's permission.
-          if (state.revision > newest) await authorizedRevision(call, request);
-          return { ...state, document };
-        }
-        if (updated === null) {
-          const { promise, resolve } = Promise.withResolvers<true>();
-          readers.updated = promise;
-          return await this.update(call, request, { name, readers, state: isUsable ? state : null }).finally(() => {
-            readers.updated = null;
-            resolve(true);
-          });
-        }
-        if ((await withTimeoutOrNull(updated, call.context.clock, remainingMs(call))) === null)
-          throw new ProaError("READ_TIMEOUT", `Cannot ${readAction}: it was not ready before the timeout`, {
-            hint: "try again with a longer timeout",
-          });
+/** A state that is no older than `newest`, which is an {@link authorizedRevision}. It has its text unless the caller has that. */
+async function stateSince(
+  call: Call,
+  request: DocumentCall,
+  newest: number,
+): Promise<State & Pick<Readers, "document">> {
+  const name = `${call.context.group} ${keyText(request.prefix)}`; // a space that is created again has another group
+  const readers = call.context.documents.readers.getOrInsertComputed(name, () => ({
+    count: 0,
+    document: null,
+    updated: null,
+  }));
+  readers.count++;
+  try {
+    for (;;) {
+      const state = call.context.documents.states.get(name);
+      const { document, updated } = readers;
+      const isUsable =
+        state !== undefined &&
+        (document !== null || state.result instanceof ProaError || request.has?.(state.result) === true);
+      if (isUsable && state.revision >= newest) {
+        // Another caller may have read changes that followed a revocation of this caller's permission.
+        if (state.revision > newest) await authorizedRevision(call, request);
+        return { ...state, document };
       }
-    } finally {
-      if (--readers.count === 0) this.readers.delete(name);
+      if (updated === null) {
+        const { promise, resolve } = Promise.withResolvers<true>();
+        readers.updated = promise;
+        return await updateState(call, request, { name, readers, state: isUsable ? state : null }).finally(() => {
+          readers.updated = null;
+          resolve(true);
+        });
+      }
+      if ((await withTimeoutOrNull(updated, call.context.clock, remainingMs(call))) === null)
+        throw new ProaError("READ_TIMEOUT", `Cannot ${readAction}: it was not ready before the timeout`, {
+          hint: "try again with a longer timeout",
+        });
     }
+  } finally {
+    if (--readers.count === 0) call.context.documents.readers.delete(name);
   }
+}
 
-  private async update(
-    call: Call,
-    request: DocumentRequest,
-    { name, readers, state }: { readonly name: string; readonly readers: Readers; readonly state: State | null },
-  ): Promise<State & Pick<Readers, "document">> {
-    let { document } = readers;
-    const unchangedTo = state && (await unchangedUntil(call, request, state.revision));
-    if (state !== null && unchangedTo !== null) state = { ...state, revision: unchangedTo };
-    else {
-      mark("document: rendered");
-      const { revision, result } = await renderCurrent(call, request);
-      document = result instanceof ProaError ? null : result;
-      state = { revision, result: result instanceof ProaError ? result : result.tag };
-    }
-    if (state.revision >= (this.states.get(name)?.revision ?? 0)) {
-      this.states.renew(name, state);
-      readers.document = document;
-    }
-    return { ...state, document };
+async function updateState(
+  call: Call,
+  request: DocumentRequest,
+  { name, readers, state }: { readonly name: string; readonly readers: Readers; readonly state: State | null },
+): Promise<State & Pick<Readers, "document">> {
+  let { document } = readers;
+  const unchangedTo = state && (await unchangedUntil(call, request, state.revision));
+  if (state !== null && unchangedTo !== null) state = { ...state, revision: unchangedTo };
+  else {
+    mark("document: rendered");
+    const { revision, result } = await renderCurrent(call, request);
+    document = result instanceof ProaError ? null : result;
+    state = { revision, result: result instanceof ProaError ? result : result.tag };
   }
+  if (state.revision >= (call.context.documents.states.get(name)?.revision ?? 0)) {
+    call.context.documents.states.renew(name, state);
+    readers.document = document;
+  }
+  return { ...state, document };
 }
 
 /**

@@ -17,20 +17,13 @@ import { sliceWeightMax, slicesOf, spend } from "../slices.ts";
 import { noMemoryError } from "../work.ts";
 import { listKeys } from "./keys.ts";
 import { listTypes } from "./types.ts";
+import type { JsonDocument } from "./document_cache.ts";
 
 export interface DocumentRequest {
   readonly prefix: Uint8Array;
   readonly consistency: Consistency;
   /** Null for the current one. */
   readonly revision: number | null;
-}
-
-export interface JsonDocument {
-  /** A hash of the text, so it means the same on every node, and after a restore. */
-  readonly tag: string;
-  /** The text. */
-  readonly parts: readonly Uint8Array[];
-  readonly bytes: number;
 }
 
 export interface Rendering {
