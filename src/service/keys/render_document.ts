@@ -58,17 +58,22 @@ class KeysReader {
   /** The revision of the first page. */
   revision = 0;
   private bytes = 0;
+  /** What the call has reserved, without its last page. */
+  private heldBytes: number;
 
   constructor(
     private readonly call: Call,
     private readonly request: DocumentRequest,
-  ) {}
+  ) {
+    this.heldBytes = call.memory?.bytes ?? 0;
+  }
 
   /** Null as soon as the keys exceed the limit. */
   async read(): Promise<TypedKeys | null> {
     const { prefix, consistency } = this.request;
     const end = prefixEnd(prefix);
-    const call = { ...this.call, memory: undefined, pageBytesMax: pieceSizesOf(this.call.context.limits).page };
+    // A page with a reservation of its own could wait for the memory that this call holds.
+    const call = { ...this.call, pageBytesMax: pieceSizesOf(this.call.context.limits).page };
     const items = [];
     const listed = new Set<string>();
     const keyPages = pagesOf({ start: prefix, revision: this.request.revision }, async ({ start, revision }) => {
@@ -106,7 +111,9 @@ class KeysReader {
     const { context, memory, deadline } = this.call;
     const bytes = members.reduce((sum, { key, value }) => sum + memberBytes + key.length + (value?.length ?? 0), 0);
     if ((this.bytes += bytes) > bytesMaxOf(context.limits)) return false;
+    memory?.resize(this.heldBytes);
     if ((await memory?.take(costOf("document", { bytes }), deadline)) === false) throw noMemoryError(readAction);
+    this.heldBytes = memory?.bytes ?? 0;
     await spend(members.length);
     return true;
   }
