@@ -226,7 +226,8 @@ function uncompactedVersions(view: HistoricalView, key: string): readonly Change
 /** The last change of a key up to `revision`. A put outlasts a compaction, but a delete does so only in a deployed prefix. */
 export function lastWriteOf(view: HistoricalView, key: string, revision: number): LastWrite {
   const isEarlier = (one: Change): boolean => one.revision <= revision;
-  const kept = keptChanges(view, key).findLast(isEarlier);
+  const last = view.changesAfter(0).findLast((one) => one.key === key && isEarlier(one) && isUnleased(one));
+  const kept = keptChanges(view, key).find((one) => one === last);
   const change = uncompactedVersions(view, key).find(isEarlier) ?? (kept && hasNoLease(kept) ? kept : undefined);
   if (change === undefined) return { modRevision: 0, isDelete: false, lease: 0, author: "", annotation: null };
   const { version, previous, author, annotation } = change;

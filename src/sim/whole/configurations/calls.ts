@@ -175,7 +175,7 @@ export const configurationCalls: Readonly<Record<CallName, CallDraw>> = {
   apply: (draw) => applyCall(draw),
   rollback(draw) {
     const prefix = draw.of(prefixes);
-    const numbers = deploymentsOf(draw.store, prefix).map(({ number }) => number);
+    const numbers = deploymentsOf(draw.store, prefix).flatMap(({ number }) => number || []);
     return rollbackCall(draw, prefix, draw.chance(0.5) ? undefined : draw.of([...numbers, ...numbers, 1]), {
       dryRun: draw.chance(0.1),
       failOnHotfix: draw.chance(0.3),
