@@ -242,3 +242,12 @@ test("the undo of a single large value is a rollback", () =>
     await fail(client, { blob: "b" });
     expect(await statuses(client)).toEqual(["2 rolled_back", "1 current"]);
   }));
+
+test("a revert to a deployment with the same keys says how to go further back", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    for (const v of [1, 2]) await client.apply("app/", { v });
+    await client.rollback("app/");
+    await client.apply("app/", { v: 1 });
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
+    expect(await proa("proa kv revert --prefix app/")).toContain("deployment 1 has the same keys; to go further back");
+  }));

@@ -108,7 +108,7 @@ test("the records stand at the end of a branch, and need their level", () => {
   const verdict = (command, level = wire.supportedLevel) =>
     wire.validateCommands(command, { ...wire.defaultCommandLimits, level }).code ?? "ok";
   const [write, types] = [encodeCommands([put("a", "1")]), typesOperation({ a: number })];
-  const deployment = written(wire.writeDeployment, { prefix: bytes("a"), restores: 0 });
+  const deployment = written(wire.writeDeployment, { prefix: bytes("a"), restores: 0, undoneTo: 0 });
   expect(verdict(txnOf(write, types, deployment))).toBe("ok");
   for (const operation of [types, deployment]) {
     expect(verdict(txnOf(write, operation), wire.floorLevel)).toBe("UPGRADE_NEEDED");
@@ -120,7 +120,7 @@ test("the records stand at the end of a branch, and need their level", () => {
 test("the records have the permissions of their keys", () => {
   const range = { start: bytes("app/"), end: bytes("app0") };
   const rightsTo = (access) => new Rights([{ access, space: wire.defaultSpace, ...range }]);
-  const deployment = (prefix) => written(wire.writeDeployment, { prefix: bytes(prefix), restores: 0 });
+  const deployment = (prefix) => written(wire.writeDeployment, { prefix: bytes(prefix), restores: 0, undoneTo: 0 });
   const mayWrite = (operation, access = "write") => missingForCommands(txnOf(operation), rightsTo(access)) === null;
   expect([mayWrite(typesOperation({ "app/a": number })), mayWrite(deployment("app/"))]).toEqual([true, true]);
   expect([mayWrite(typesOperation({ "app/a": number, b: null })), mayWrite(deployment("ap"))]).toEqual([false, false]);

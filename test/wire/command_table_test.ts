@@ -152,7 +152,12 @@ const samples: Record<wire.CommandKind, readonly (readonly [(writer: ByteWriter)
       "1a000000001500016b030400010001000000010000000200017604",
     ],
   ],
-  deployment: [[(w) => wire.writeDeployment(w, { prefix: key, restores: 3 }), "1b000000000900000000000000036b"]],
+  deployment: [
+    [
+      (w) => wire.writeDeployment(w, { prefix: key, restores: 3, undoneTo: 5 }),
+      "1b0000000011000000000000000300000000000000056b",
+    ],
+  ],
   erase: [[(w) => wire.writeErase(w, 5), "1c00000000080000000000000005"]],
 };
 

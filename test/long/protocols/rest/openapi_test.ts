@@ -102,7 +102,7 @@ async function askDeployments(
     const status = async (rollback: unknown) =>
       (await ask("POST /v1/txn?message=why", json({ then, types, rollback }))).status;
     expect(await status({ ...(prefix[0] === 0xff ? { prefix_b64 } : { prefix: "a/" }), restores: 1 })).toBe(200);
-    for (const wrong of [{ prefix_b64, restores: 0 }, { restores: 1 }, { prefix_b64, restores: 1, x: 1 }, 1])
+    for (const wrong of [{ prefix_b64, restores: -1 }, { restores: 1 }, { prefix_b64, restores: 1, x: 1 }, 1])
       expect((await send(url, "POST /v1/txn", { body: { then, rollback: wrong } })).status).toBe(400);
   }
   const nulls = Array.from({ length: 140 }, (_, at) => ({ key: `n/${at}`.padEnd(8000, "x"), type: "null" }));
