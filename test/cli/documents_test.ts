@@ -157,9 +157,9 @@ test("a watch replaces its file only when the document changes, and keeps the la
     await logged("port: 80");
     fs.chmodSync(at("app.yaml"), 0o640);
     const { ino } = fs.statSync(at("app.yaml"));
-    await client.put("app/port/x", "1");
-    await until(() => watch.output.includes("app.yaml is not updated: it cannot hold the key app/port"));
-    await client.delete("app/port/x");
+    await client.txn({ then: ["app/x", "app/x/y"].map((put) => ({ put, value: "1" })) });
+    await until(() => watch.output.includes("app.yaml is not updated: it cannot hold the key app/x"));
+    await client.deleteRange({ prefix: "app/x" });
     await until(() => watch.output.includes("app.yaml is current again"));
     await client.deleteRange({ prefix: "app/" });
     await until(() => watch.output.includes("app.yaml is not updated: there are no keys"));
