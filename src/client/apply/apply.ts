@@ -14,7 +14,7 @@ import { compareBytes, prefixEnd } from "../../lib/key_order.ts";
 import { displayKey } from "../../lib/key_text.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/sleep.ts";
-import { fingerprintOf, keyText, keyTypeBody, type RequestId, type StoredDeployment } from "../../wire/mod.ts";
+import { fingerprintOf, keyText, type RequestId, type StoredDeployment } from "../../wire/mod.ts";
 import { asDeployment, runAnnotated } from "../annotations.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
@@ -300,17 +300,18 @@ async function requireWritePermission(store: OperationRunner, { changes }: Plan,
   });
 }
 
-/** Identifies what the caller asked for, because the transaction of a repeated request differs from the first. */
-function fingerprintOfRequest({ prefix, puts, nulls = [], ifRevision }: ApplyRequest): number {
+/**
+ * Identifies what the caller asked for, because the transaction of a repeated request differs from the first.
+ * Format (0.6.0): stored responses have this fingerprint, so it leaves out the types.
+ */
+function fingerprintOfRequest({ prefix, puts, ifRevision }: ApplyRequest): number {
   const writer = new ByteWriter();
   writer.u53(ifRevision ?? 0);
   writer.u32(crc32(prefix));
-  for (const { key, value, type } of puts) {
+  for (const { key, value } of puts) {
     writer.u32(crc32(key));
     writer.u32(crc32(value));
-    if (type !== undefined) keyTypeBody.write(writer, type);
   }
-  for (const { key } of nulls) writer.u32(crc32(key));
   return fingerprintOf(writer.peek());
 }
 
