@@ -154,13 +154,20 @@ export function drawInterference(draw: Draws, key: string): LibraryCall {
     : { kind: "put", key, ...draw.value(), ifRevision: null, lease: 0, ttlMs: draw.of([0, 0, 1000]) };
   const command: KeyCommand = { ...write, annotation: draw.message() };
   const options = annotationOptionsOf(command);
+  const written = expectCommand(command, ({ revision }) => ({ revision }));
+  const isRefused = (store: ReferenceStore): boolean =>
+    write.kind === "put" &&
+    write.ttlMs > 0 &&
+    store.keys.get(key)?.lease === 0 &&
+    store.typesAt(spanOf({ key })).has(key);
   return {
     input: command,
     send: (client, limits) =>
       write.kind === "put"
         ? client.put(key, valueBytes(write), { ...limits, ...options, ttlMs: write.ttlMs || undefined })
         : client.delete(key, { ...limits, ...options }),
-    ...expectCommand(command, ({ revision }) => ({ revision })),
+    ...written,
+    expect: (store, next) => (isRefused(store) ? { error: "INVALID_REQUEST" } : written.expect?.(store, next)),
   };
 }
 

@@ -9,7 +9,7 @@ import type { Call } from "../checks/calls.ts";
 import type { View } from "../clients/follower.ts";
 import type { Session } from "../clients/session.ts";
 import { documentSchema, drawRevision, failureAt } from "./calls.ts";
-import { canonical, documentAt, prefixes, textsAt } from "./documents.ts";
+import { canonical, documentAt, outerPrefix, prefixes, textsAt } from "./documents.ts";
 
 const waitMs = 1500;
 const missing = { error: "NOT_FOUND" };
@@ -17,7 +17,8 @@ const missing = { error: "NOT_FOUND" };
 export function typedView(session: Session, prefix: string): View {
   return {
     of: (store) => canonical(documentAt(store, prefix)),
-    isComplete: true,
+    // A null of the inner prefix can change in a revision that writes only outer keys, which wakes no watch.
+    isComplete: prefix === outerPrefix,
     async follow(signal, onView) {
       for await (const document of session.library.prefix(prefix).object(documentSchema).follow({ signal }))
         await onView(document);
