@@ -14,9 +14,11 @@ export declare namespace z {
   type ZodNumber = ZodType<number>;
   type ZodString = ZodType<string>;
   type ZodISODateTime = ZodType<string>;
+  type ZodUnknown = ZodType;
   type ZodLiteral<Value> = ZodType<Value>;
   type ZodEnum<Values> = ZodType<Values[keyof Values]>;
   type ZodArray<Item> = ZodType<output<Item>[]>;
+  type ZodRecord<_Key, Value> = ZodType<Record<string, output<Value>>>;
   type ZodUnion<Options extends readonly unknown[]> = ZodType<output<Options[number]>>;
   type ZodNullable<Inner> = ZodType<output<Inner> | null>;
   type ZodReadonly<Inner> = ZodType<Readonly<output<Inner>>>;

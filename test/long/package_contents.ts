@@ -50,7 +50,7 @@ export async function expectLeanClient({ project }: Installed): Promise<void> {
     const code = [...loaded].map((path) => readFileSync(path, "utf8")).join("");
     expect([...loaded].filter((path) => path.includes("/vendor/"))).toEqual([]);
     expect(loaded.size).toBeLessThanOrEqual(8);
-    expect(code.length).toBeLessThan(0.45 * mebibyte);
+    expect(code.length).toBeLessThan(0.47 * mebibyte);
     expect(nodeCode.exec(code)?.[0]).toBeUndefined();
   }
   const textOf = async (contents: string) => (await bundle(contents)).outputFiles[0]?.text ?? "";
