@@ -13,8 +13,11 @@ import { variedLoad } from "./varied_load.ts";
 const [compiled, onSources, otherCompiled] = [1, 2, 3];
 /** More than one load writes, so that the log shows the commands of the first load. */
 const snapshotEntries = 150;
-/** The log of `default` shows no query of a transaction and no command of another space. An eviction needs a full memory. */
-const kindsNotInLog = ["query", "within", "seal", "evict"];
+/**
+ * The log of `default` shows no part of a transaction and no command of another space. An eviction needs a full memory, and
+ * an erasure empties the log.
+ */
+const kindsNotInLog = ["query", "types", "deployment", "within", "seal", "evict", "erase"];
 const spaces = ["default", "team"];
 
 test(`a cluster that mixes the executable with the sources keeps equal hashes (${repeatCommand({ FUZZ_SEED: firstSeed })})`, async () => {
@@ -90,5 +93,8 @@ test(`a cluster that mixes the executable with the sources keeps equal hashes ($
     await cluster.isolate(onSources);
     await sendSnapshot(compiled, onSources, () => cluster.heal());
     await load(onSources);
+    await using client = clientOf(compiled);
+    await client.admin.erase();
+    await expectEqual();
   }).finally(() => cluster.stop());
 });
