@@ -6,6 +6,12 @@ import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import { noRow, type Row, type Versions } from "./memory/mod.ts";
 
+/** Two readable revisions with the same keys. The revisions between them were skipped. */
+export interface RevisionGap {
+  readonly before: number;
+  readonly after: number;
+}
+
 /** Prefetch batch size, small enough that the changes are still cached when they are processed. */
 const prefetchBatchSize = 32;
 

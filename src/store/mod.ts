@@ -21,7 +21,7 @@
  *     key_space.ts          keys with their versions; history.ts keeps the changes in order
  *     revision_times.ts     the times of revisions
  *     key_types.ts          the types that applies have recorded
- *     past/                 the deployments of prefixes, which outlast compaction
+ *     past/                 the deployments of prefixes, which outlast compaction; past_keys.ts reads them
  *     leases.ts             leases with the keys attached to them
  *     sessions.ts           responses to requests with an id
  *     spaces.ts             the directory of spaces

@@ -23,7 +23,7 @@ import type { KeySpace } from "./key_space.ts";
 import { serveLease, serveLeases, type LeaseClock } from "./lease_queries.ts";
 import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
 import type { OrderCache } from "./order_cache.ts";
-import { keysAt } from "./past/mod.ts";
+import { keysAt } from "./past_keys.ts";
 import { serveCount, serveGet, serveHistory, isReadable, serveLastWrite, serveTypes } from "./queries.ts";
 import { serveCreated, serveTurn } from "./queue_queries.ts";
 import { serveRangeHistory } from "./range_history.ts";

@@ -2,13 +2,8 @@
  * The revisions that an epoch or a restore skipped, because a predecessor may have used them. They need no record: every
  * other revision has a change in the history.
  */
+import type { RevisionGap } from "./history.ts";
 import type { ReadableKeys } from "./readable_keys.ts";
-
-/** Two readable revisions with the same keys. The revisions between them were skipped. */
-export interface RevisionGap {
-  readonly before: number;
-  readonly after: number;
-}
 
 /** The gap that contains `revision`; null if that revision is readable, compacted or in the future. */
 export function gapAround(keys: ReadableKeys, revision: number): RevisionGap | null {

@@ -6,7 +6,6 @@
  *     Prefixes       finds the journals that cover a key
  *     KeptVersions   the versions that any journal needs. They share their rows with the history until that drops them
  *     Past           records each revision, and drops what no journal needs any more
- *     PastKeys       shows the keys of a prefix at a compacted revision
  *
  * Example: deployments at revisions 10 and 50, and writes by hand at 20, 30 and 40, with room for one such write.
  *
@@ -18,4 +17,3 @@
 export { editLimits, type JournalState, type KeptDeployment } from "./journal.ts";
 export { type KeptRecord, type KeptVersion, unlisted } from "./kept_versions.ts";
 export { Past } from "./past.ts";
-export { keysAt } from "./past_keys.ts";

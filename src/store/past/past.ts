@@ -10,9 +10,10 @@ import {
   noBytes,
   restoresNone,
 } from "../../wire/mod.ts";
-import type { KeySpace } from "../key_space.ts";
-import { type KeyNumber, noRow, type Row } from "../memory/mod.ts";
-import type { RevisionGap } from "../skipped_revisions.ts";
+import type { History, RevisionGap } from "../history.ts";
+import type { KeyTypes } from "../key_types.ts";
+import { type KeyNumber, type KeyTable, noRow, type Row, type Versions } from "../memory/mod.ts";
+import type { RevisionTimes } from "../revision_times.ts";
 import { type RecordHash, StateHash } from "../state_hash.ts";
 import type { Views } from "../views/mod.ts";
 import { type SlicedWork, WorkBudget } from "../work.ts";
@@ -22,6 +23,17 @@ import { Prefixes } from "./prefixes.ts";
 
 /** The operation of a transaction, and the setting `history_deployments`. */
 export type Deployment = DeploymentOperation & { readonly keptMax: number };
+
+/** The parts of the key space that the past follows. */
+interface RecordedKeys {
+  readonly revision: number;
+  readonly table: KeyTable;
+  readonly versions: Versions;
+  readonly history: History;
+  readonly times: RevisionTimes;
+  readonly types: KeyTypes;
+  count(range: KeyRange): number;
+}
 
 /** The cost of recording one change, and of checking whether a version is needed. */
 const recordCost = 8;
@@ -44,7 +56,7 @@ export class Past {
   private journalsBytes = 0;
 
   constructor(
-    private readonly keys: KeySpace,
+    private readonly keys: RecordedKeys,
     views: Views,
   ) {
     this.kept = new KeptVersions(keys.table, keys.versions, views);

@@ -1,9 +1,9 @@
 /** The keys of a deployed prefix at a compacted revision. A version is either still in the history, or kept. */
-import type { KeyRange } from "../../wire/mod.ts";
-import type { KeySpace } from "../key_space.ts";
-import { type KeyNumber, noRow, type Row } from "../memory/mod.ts";
-import { PriorKeys } from "../prior_keys.ts";
-import type { KeyVisitor, ReadableKeys } from "../readable_keys.ts";
+import type { KeyRange } from "../wire/mod.ts";
+import type { KeySpace } from "./key_space.ts";
+import { type KeyNumber, noRow, type Row } from "./memory/mod.ts";
+import { PriorKeys } from "./prior_keys.ts";
+import type { KeyVisitor, ReadableKeys } from "./readable_keys.ts";
 
 /** The keys from which to read `range` at `revision`. They are `visible` itself, unless the revision is compacted and kept. */
 export function keysAt(all: KeySpace, visible: ReadableKeys, range: KeyRange, revision: number | null): ReadableKeys {
