@@ -47,7 +47,9 @@ function callsOf(command: Command): fc.Arbitrary<string[]> {
 test.skipIf(obstacle !== null)(
   `a program gets its words, variables and input unchanged, or does not run${leftOut(obstacle)}`,
   () => {
-    const scripts = sequenceOf(Array(36).fill(fc.oneof(...jobCommands.map(callsOf)))).map((calls) => calls.flat());
+    // An apply does not exit with the status of its check, which gets no input.
+    const commands = jobCommands.filter(({ path }) => path.at(-1) !== "apply");
+    const scripts = sequenceOf(Array(36).fill(fc.oneof(...commands.map(callsOf)))).map((calls) => calls.flat());
     return checkScripts({ steps: "jobs.sh", scripts, runs: 1 });
   },
   generatedTimeoutMs,
