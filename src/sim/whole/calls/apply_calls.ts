@@ -80,7 +80,8 @@ export function drawApply(
     message: draw.chance(0.4) ? drawMessage(draw.random) : undefined,
   };
   const values = new Map([...wanted].map(([key, value]) => [nameIn(span, key), textOf(valueBytes(value))]));
-  const usesView = draw.chance(0.5);
+  // A view records no types. Other calls give the generated keys leases, which a recorded key refuses.
+  const usesView = draw.chance(0.5) || span === generatedSpan;
   const apply: Apply = { draw, span, wanted, options, usesView, result: null };
   const { identity, reference } = draw.session;
   return {
