@@ -251,7 +251,13 @@ export const configurationCalls: Readonly<Record<CallName, CallDraw>> = {
       input: { key, text, hasLease },
       send: (client, limits) => client.put(key, text, { ...options, ...limits }),
       needs: rootOnly,
-      expect: (store) => (isRefused(store, { key, text, hasLease }) ? { error: "INVALID_REQUEST" } : { ok: false }),
+      expect(store) {
+        const [refused, accepted] = [{ error: "INVALID_REQUEST" }, { ok: false }];
+        if (isRefused(store, { key, text, hasLease })) return refused;
+        // The leader reads no large value for its verdict, and in a simulation even `{}` can be large.
+        const isBelowEmpty = textsAt(store, outerPrefix)[key.slice(0, key.lastIndexOf("/"))] === "{}";
+        return isBelowEmpty && !hasLease ? oneOf(refused, accepted) : accepted;
+      },
     });
   },
   delete(draw) {
