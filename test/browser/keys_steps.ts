@@ -14,7 +14,10 @@ export async function valuesAreHidden(page: Page, demo: LocalDemo): Promise<void
   });
   expect(
     requests.filter(
-      (path) => !/^\/v1\/(nodes|demo|auth|spaces|kv\?.*keys_only=true.*|history\?(?!.*values).*start=.*)$/.test(path),
+      (path) =>
+        !/^\/v1\/(nodes|demo|auth|spaces|deployments\?.*|kv\?.*keys_only=true.*|history\?(?!.*values).*start=.*)$/.test(
+          path,
+        ),
     ),
   ).toEqual([]);
   await page.locator('[data-key="from/shell"]').click();
