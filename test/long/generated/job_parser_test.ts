@@ -19,7 +19,7 @@ import {
 } from "./job_lines.ts";
 
 const runs = runsAllSetups ? 1000 : 400;
-const values = ["4", "9s", "word", "3fa9c1"];
+const values = ["4", "9s", "word", "3fa9c1", "1042-k3J9x"];
 /** proa may refuse a line in which such a word follows an option as its value. */
 const ambiguousValues = ["-v", "--json", "--timeout", "--", "-x"];
 
