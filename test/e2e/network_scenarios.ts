@@ -187,7 +187,7 @@ async function narrow(world: BrokenWorld): Promise<void> {
   heal();
 }
 
-/** Without that, nothing large ever gets through a connection that is up: the system is its only judge (docs/operating/failures.md). */
+/** Without that, nothing large ever gets through a connection that is up: the system is its only judge (docs/operating/troubleshooting.md). */
 async function probedHole(world: BrokenWorld): Promise<void> {
   const heal = all([world.network.probeSizes(), world.network.hole(1280)]);
   await world.serves(1, 20_000);

@@ -1,4 +1,4 @@
-/** Alarms as nodes exchange them and as `GET /api/status` lists them. See docs/operating/alarms.md. */
+/** Alarms as nodes exchange them and as `GET /api/status` lists them. See docs/operating/troubleshooting.md. */
 import { durationText } from "../time/duration.ts";
 
 export const alarmKinds = ["NOSPACE", "NOMEMORY", "CORRUPT", "MISMATCH", "ROLLBACK", "CLONE"] as const;

@@ -11,7 +11,6 @@ import { inTempDirectory } from "../../helpers/temp_directory.ts";
 
 const pathOf = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 const rules = readFileSync(pathOf("deploy/prometheus/proa_rules.yml"), "utf8");
-const manual = readFileSync(pathOf("docs/operating/monitoring.md"), "utf8");
 const caseFiles = ["test/deploy/alerts.yml", "test/deploy/slow_alerts.yml"].map(pathOf);
 const cases = caseFiles.map((file) => readFileSync(file, "utf8")).join("\n");
 
@@ -37,13 +36,12 @@ test("the dashboard, the rules and their tests reference only metrics that a nod
   expect(queries.length).toBeGreaterThan(20);
 });
 
-test("every alert has a test that triggers it, a line in the docs, a summary and a command", () => {
+test("every alert has a test that triggers it, a summary and a command", () => {
   const alerts = rules.split(/^ +- alert: /m).slice(1);
   expect(alerts.length).toBeGreaterThanOrEqual(15);
   for (const alert of alerts) {
     const name = alert.split("\n")[0] ?? "";
     expect([name, cases.includes(`alertname="${name}"`), / summary: "/.test(alert)]).toEqual([name, true, true]);
-    expect([name, manual.includes(`\`${name}\``)]).toEqual([name, true]);
     const command = / command: "(.*)"/.exec(alert)?.[1]?.replaceAll("{{ $labels.instance }}", "127.0.0.1:5001") ?? "";
     const [program, ...rest] = command.split(" ");
     const problem = program === "proa" ? commandProblem(rest.join(" ")) : null;

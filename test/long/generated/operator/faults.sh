@@ -51,7 +51,7 @@ put_back() {
   shell "rm -rf ${data[$host]}/$1; cp -a /srv/$host/copy/$1 ${data[$host]}"
 }
 
-# Raft tolerates the loss of acknowledged entries only while a majority still has them (alarms.md, "Rolled-back disks").
+# Raft tolerates the loss of acknowledged entries only while a majority still has them (troubleshooting.md, "Rolled-back disks").
 prepare_damage() {
   if ((${#members[@]} > 1)) && [[ -n $has_missed_writes || ${damaged_host:-$host} != "$host" ]]; then heal; fi
   is_member "$host" || host=${members[0]}

@@ -135,7 +135,7 @@ check_one_cluster() {
   done
 }
 
-# A node may end by itself only for the reasons in alarms.md, or because its cluster rejects it.
+# A node may end by itself only for the reasons in troubleshooting.md, or because its cluster rejects it.
 check_no_crash() {
   local host log
   local reasons='disk is full|no space left|registered another data directory|cannot apply entry'
