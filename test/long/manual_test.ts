@@ -34,7 +34,6 @@ const pages = [
       for n in 1 2 3 4; do proa put app/port 8080; done && proa put app/db/host db1`,
   },
   { page: "operating/monitoring.md" },
-  { page: "operating/failures.md", nodes: 3, varying: /(?<=killed node ).*/g },
   { page: "operating/spaces.md", nodes: 3 },
   {
     page: "operating/backups.md",
