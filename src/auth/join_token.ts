@@ -1,5 +1,5 @@
 /**
- * The format of join tokens, and the values derived from them. See docs/internals/access.md for the protocol.
+ * The format of join tokens, and the values derived from them. docs/internals/design.md#joining has the protocol.
  *
  *     issued token       proa1-<SHA-256 of the CA certificate>-<secret>
  *     pre-shared token   any secret of at least 32 characters, chosen before the cluster exists

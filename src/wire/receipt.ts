@@ -42,7 +42,10 @@ export function haveDifferentOwners(first: RequestOrigin | null, second: Request
   return first !== null && first.owner !== 0 && second.owner !== 0 && first.owner !== second.owner;
 }
 
-/** The checksum and the low 20 bits of the length. Every build must compute the same value. */
+/**
+ * The checksum and the low 20 bits of the length. Every build must compute the same value. Only its id identifies a request:
+ * records of one size that end with their own CRC-32 have the same fingerprint, so the reuse of an id for them is not noticed.
+ */
 export function fingerprintOf(bytes: Uint8Array): number {
   return crc32(bytes) * 2 ** 20 + (bytes.length % 2 ** 20);
 }

@@ -1,4 +1,17 @@
-/** Compares this API of etcd with etcd itself, where it is installed: by the tests of the API, and by random requests. */
+/**
+ * Compares this API of etcd with etcd itself, where it is installed: by the tests of the API, and by random requests.
+ * Besides those in docs/reference/etcd.md, these differences from etcd 3.7.1 are deliberate or harmless:
+ *
+ * - A transaction with several faults reports a missing key first, then an unreadable revision, then a missing lease.
+ * - Nested transactions have at most 64 times `--etcd-max-txn-ops` operations, and a request has a limited number of fields.
+ * - A lease ID outside 1 to 2^52 - 1 is stored under a hash, which `<` and `>` compare.
+ * - A client can activate only the alarm NOSPACE, because CORRUPT takes a node out of service.
+ * - A hash needs read permission on all keys, and not root. A permission on the empty key or an empty range is accepted.
+ * - A range with `keys_only` includes leases.
+ * - The JSON gateway adds the field `error`, reads the body `null` as an empty request, and rejects a malformed stream.
+ * - A missing or revoked client certificate gets an error, and not a failed handshake.
+ * - A follower that loses its leader acknowledges a write that the leader has confirmed, although it has not applied it.
+ */
 import { spawn, spawnSync } from "../helpers/child_process.ts";
 import { readFileSync } from "node:fs";
 import type { GrpcError } from "../../cli/import/grpc_client.ts";

@@ -1,6 +1,7 @@
 /**
  * Removes from the responses to lease queries what a user may not know. The queries name no keys, so the leader checks
  * each lease as a whole. A check of the requested page alone would reveal where a hidden key sorts, and so its name.
+ * Any user can still find out whether a lease has a hidden key.
  */
 import { Rights } from "../../auth/rights.ts";
 import { ByteReader } from "../../lib/bytes/byte_reader.ts";

@@ -61,7 +61,7 @@ export async function listBackups(
     const batch = named.slice(start, start + parallelReadsMax);
     for (const read of await Promise.all(batch.map((backup) => withHeader(target, backup)))) backups.push(read);
   }
-  // The indexes of different clusters cannot be compared.
+  // The index decides, so that a wrong clock does no harm. The indexes of different clusters cannot be compared.
   const rank = new Map(backups.map(({ cluster }, position) => [cluster, position]));
   const rankOf = ({ cluster }: StoredBackup): number => rank.get(cluster) ?? 0;
   return backups.sort((a, b) => rankOf(a) - rankOf(b) || (a.index ?? -1) - (b.index ?? -1));

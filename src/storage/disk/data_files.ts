@@ -29,37 +29,37 @@ export type FilePart = "store" | "lock" | "settings" | "pki" | "etcd" | "other";
 /** A node reads a file, also writes it, only writes it, manages the files of a folder, or only creates a file in a folder. */
 export type FileUse = "read" | "write" | "append" | "folder" | "create";
 
-/** What an intact file satisfies. docs/internals/storage.md defines each check. */
+/** What an intact file satisfies. */
 export type FileCheck =
-  | "checksums"
-  | "identity"
-  | "security"
-  | "copy"
+  | "checksums" // every row, frame, chunk and value matches its checksum
+  | "identity" // equals its copy in raft.db
+  | "security" // has its schema and its checksum, if any; likewise codec, servers and member
+  | "copy" // is unchanged since the node wrote it
   | "codec"
   | "servers"
   | "absent"
   | "empty"
   | "member"
-  | "CA certificates"
-  | "CA key"
-  | "chain"
-  | "certificate"
-  | "key"
-  | "self-signed"
+  | "CA certificates" // exists, and each certificate is self-signed
+  | "CA key" // belongs to a certificate in ca.crt
+  | "chain" // each certificate is well-formed
+  | "certificate" // is a chain, with a valid signature if ca.crt has the issuer
+  | "key" // the private key matches the public key in the same file
+  | "self-signed" // is signed with the key beside it
   | "none";
 
-/** What restores a lost or corrupt file of a stopped node. docs/internals/storage.md defines each source. */
+/** What restores a lost or corrupt file of a stopped node. */
 export type RepairSource =
-  | "voters"
-  | "members"
-  | "database"
-  | "truncation"
-  | "new pair"
-  | "CA"
-  | "copy"
-  | "operator"
-  | "repetition"
-  | "none";
+  | "voters" // `proa node repair`, from the other voters
+  | "members" // the running node, from any member
+  | "database" // `proa node repair`, from the copy in raft.db
+  | "truncation" // `proa node repair`; the file is always empty
+  | "new pair" // `proa node repair`; the next start creates a key and a certificate
+  | "CA" // the start, from the CA in the node's data
+  | "copy" // the start, from security.copy.json
+  | "operator" // the operator's own copy
+  | "repetition" // the command that was interrupted
+  | "none"; // the node writes the file again, or runs without it
 
 /** A refused start reports the first problem in this order. */
 const rows = {

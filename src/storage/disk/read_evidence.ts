@@ -1,7 +1,8 @@
 /**
  * Decides whether one read with O_DIRECT came from the disk. A file system may accept the flag and still read from memory:
  * tmpfs always, ext4 for a file with `data=journal`, and btrfs for each compressed or inline extent. The evidence is the
- * block input that the kernel has counted for the process during the read.
+ * block input that the kernel has counted for the process during the read. It ends at the block device, so the cache of a
+ * hypervisor or a controller is not detected. On btrfs, a cached read also passes if other threads read exactly its size.
  */
 import { readSync, statfsSync } from "node:fs";
 import { unreachable } from "../../lib/assert.ts";

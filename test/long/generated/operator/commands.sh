@@ -75,7 +75,7 @@ start_node() {
   if ! is_running "$host"; then
     collect_start
     [[ $output != *' serving http'* || $output == *'cannot apply entry'* ]] || return 0
-    # The checks of a start apply no entries (docs/internals/storage.md).
+    # The checks of a start apply no entries (docs/internals/design.md#startup).
     [[ $output =~ cannot\ apply\ entry && $output != *': log entry'* ]] || check_unchanged "$before" "a refused start"
     return 1
   fi
