@@ -7,7 +7,7 @@ import { ruleIndex } from "./rule_index.ts";
 
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "internals", "correctness.md"), "utf8");
-const simulatorPage = readFileSync(join(root, "docs", "internals", "simulator.md"), "utf8");
+const testingPage = readFileSync(join(root, "docs", "internals", "testing.md"), "utf8");
 
 /** How many rules there are of each kind. */
 const kinds = { P: 19, E: 9, L: 16, R: 10, M: 13, G: 8, T: 3, S: 11, V: 8, C: 6, D: 6, K: 7, X: 5 };
@@ -40,7 +40,7 @@ test("every rule has exactly one row, and a test in the index", () => {
 });
 
 test("every rule cited in the sources is documented", () => {
-  const explained = new Set([...(page + simulatorPage).matchAll(/^\| ([A-Z]\d+) +\|/gm)].map(([, rule = ""]) => rule));
+  const explained = new Set([...(page + testingPage).matchAll(/^\| ([A-Z]\d+) +\|/gm)].map(([, rule = ""]) => rule));
   const cited = ["src", "cli", "test", "scripts"].flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
       .filter((path) => path.endsWith(".ts") && path !== join("ui", "bundle.ts")) // minified names look like citations

@@ -3,7 +3,7 @@
 /** Thrown by {@link assert} and {@link unreachable}. Only the failure boundary catches it. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
-  /** The broken rule of docs/internals/correctness.md or invariant of simulator.md, such as `I4`, if there is one. */
+  /** The broken rule of docs/internals/correctness.md or invariant of testing.md, such as `I4`, if there is one. */
   rule?: string;
 }
 

@@ -1,4 +1,5 @@
-# What must hold after each command and step. docs/internals/generated_tests.md lists the rules.
+# What must hold after each command and step. A refused command has changed no file, `log verify` passes exactly if the node
+# starts, no value that could be saved is lost, no second cluster appears, and no output has a secret or an internal error.
 
 # The names, owners, modes and contents on the disk of $host. A running node changes its log and snapshots by itself.
 fingerprint() {
@@ -34,7 +35,7 @@ check_output() {
 }
 
 # Restarts the node with the settings of its last start, and compares the outcome with `log verify`.
-# The exceptions are those of "Checks of the data directory" in docs/internals/storage.md.
+# docs/internals/design.md#startup gives the reason for the exceptions.
 verified_start() {
   local tolerated='the key |its payload at|raft.db-wal is lost|the newest writes are missing|this node is the only voter|out of service|/pki/.*(is|:) (corrupt|missing)|^"and [0-9]+ more'
   local of_location='file system is read-only|audit log .*its directory is missing'
