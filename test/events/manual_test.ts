@@ -5,19 +5,15 @@ import { type Facts, topics } from "../../src/events/mod.ts";
 import { snakeCase } from "../../src/lib/text/snake_case.ts";
 
 const manual = readFileSync(new URL("../../docs/internals/watching_raft.md", import.meta.url), "utf8");
-/** Tables are padded where they are edited. */
-const rows = new Set(manual.split("\n").map((line) => line.replace(/ +/g, " ")));
+const lines = new Set(manual.split("\n"));
 
-test("docs/internals/watching_raft.md has a row for each kind", () => {
-  const missing = Object.entries(topics).flatMap(([topic, kinds]) => [
-    ...(rows.has(`### ${topic}`) ? [] : [`### ${topic}`]),
-    ...Object.entries(kinds).flatMap(
-      ([kind, { description, facts }]: [string, { description: string; facts: Facts }]) => {
-        const names = Object.keys(facts).map((name) => `\`${snakeCase(name)}\``);
-        const row = `| \`${kind}\` | ${description} | ${names.join(", ")} |`;
-        return rows.has(row.replace(/ +/g, " ")) ? [] : [row];
-      },
-    ),
+test("docs/internals/watching_raft.md lists each kind with its facts", () => {
+  const expected = Object.entries(topics).flatMap(([topic, kinds]) => [
+    `### ${topic}`,
+    ...Object.entries(kinds).map(([kind, { facts }]: [string, { facts: Facts }]) => {
+      const names = Object.keys(facts).map((name) => `\`${snakeCase(name)}\``);
+      return names.length === 0 ? `- \`${kind}\`` : `- \`${kind}\`: ${names.join(", ")}`;
+    }),
   ]);
-  expect(missing).toEqual([]);
+  expect(expected.filter((line) => !lines.has(line))).toEqual([]);
 });
