@@ -25,7 +25,7 @@ const pages = [
   { page: "reference/http.md" },
   { page: "reference/limits.md" },
   { page: "guides/keys.md", setup: "export PROA_EDITOR='sed -i s/8000/8080/'" },
-  { page: "guides/recipes.md", isScript: true, varying: /(?<=^(?:then rev=|else rev=|lease ))\d+/g },
+  { page: "guides/recipes.md", isScript: true },
   { page: "reference/scripts.md" },
   { page: "guides/contexts.md", setup: "proa cert ca && proa cert client ada" },
   {
@@ -144,6 +144,6 @@ extendedTest("troubleshooting.md quotes the errors that commands print", () =>
 test("every recipe has fewer than 20 lines, and shows output", () => {
   const [, ...recipes] = readFileSync(join(import.meta.dirname, "../../docs/guides/recipes.md"), "utf8").split(/^## /m);
   const showsOutput = (recipe: string): boolean => /^\$ .*\n[^$`>]/m.test(recipe);
-  expect(recipes).toHaveLength(9);
+  expect(recipes).toHaveLength(6);
   expect(recipes.filter((recipe) => recipe.trim().split("\n").length >= 20 || !showsOutput(recipe))).toEqual([]);
 });
