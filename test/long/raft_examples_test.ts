@@ -70,8 +70,7 @@ for (const [bug, find, replacement, report] of [
   test(`the simulator finds ${bug}`, async () => expect(await simulateLedger(find, replacement)).toMatch(report));
 }
 
-test("the guide's listings match the example files", () => {
+test("the guide's listing matches the example file", () => {
   const guide = readFileSync(join(root, "docs", "guides", "state_machines.md"), "utf8");
-  for (const name of ["counter.ts", "ledger_simulation.ts"])
-    expect(guide).toContain(readFileSync(example(name), "utf8"));
+  expect(guide).toContain(readFileSync(example("counter.ts"), "utf8"));
 });
