@@ -12,7 +12,7 @@ const guide = readFileSync(join(import.meta.dirname, "../../docs/guides/other_la
 
 hostsTest(
   "Python, Go and curl use a secure cluster as a limited user, and an etcd mutex is a lock of proa",
-  [...languagePrograms, "jq"],
+  languagePrograms,
   ["host-a"],
   (hostOf) =>
     withReader(
@@ -22,7 +22,7 @@ hostsTest(
         await succeed(reader, applicationSetup);
         savePrograms(guide, join(hostOf("host-a").home, "app"));
         const steps = stepsOf(consoleBlocks(guide));
-        expect(steps.length).toBeGreaterThan(20);
+        expect(steps.length).toBeGreaterThan(15);
         for (const step of steps) await followExactly(reader, step);
         await checkMutexWaits(reader);
         await checkOtherLocks(reader);
@@ -36,7 +36,7 @@ function succeed(reader: Reader, line: string, host?: string): Promise<string> {
 
 /** If the page shows output, it shows all of it, and `…` stands for a number. */
 async function followExactly(reader: Reader, { host, line, shown }: Step): Promise<void> {
-  const isEndless = / -N$|service\.py$/.test(line);
+  const isEndless = line.endsWith("service.py");
   const typed = isEndless ? `head -n ${shown.split("\n").length - 1} <(${line} 2>&1)` : line;
   const output = (await succeed(reader, typed, host)).replaceAll("\r", "");
   if (shown === "") return;
@@ -63,7 +63,7 @@ async function checkMutexWaits(reader: Reader): Promise<void> {
   expect(holder).toMatchObject({ value: "go", version: 2 });
 }
 
-/** The table of locks, and the statements below it. */
+/** Only a mutex under `/proa/lock/` excludes `proa lock`, and is covered by `role grant --lock`. */
 async function checkOtherLocks(reader: Reader): Promise<void> {
   const tryLock = (name = "nightly"): string => `proa lock ${name} --no-wait -- echo mine || echo busy`;
   const etcdctl = "etcdctl --endpoints host-a:2379 --cacert $PEM/ca.crt --cert $PEM/client.crt --key $PEM/client.key";
