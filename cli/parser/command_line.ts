@@ -103,7 +103,9 @@ function parse(argv: readonly string[], table: readonly Command[], checks: LineC
     };
   }
   if (stop !== null) throw errorOfMistake(stop, reading, argv, checks);
-  return command === undefined ? { kind: "help", path: operands } : invocationOf(command, reading);
+  return command === undefined
+    ? { kind: "help", path: [...path.slice(1), ...operands] }
+    : invocationOf(command, reading);
 }
 
 /**

@@ -202,7 +202,8 @@ function routesAfter(parser: Parser, argv: readonly string[], table: readonly Co
     routes.push({ name, path: path.slice(0, depth + 1) });
     if (depth === 0 && group === "kv" && shortForms.includes(verb)) routes.push({ name: verb, path });
   }
-  return depth === 0 && table.length > 0 ? [...routes, { name: "help", path: ["help"] }] : routes;
+  const takesHelp = routes.length > 0 && parser.declared === undefined;
+  return takesHelp ? [...routes, { name: "help", path: ["help", ...parser.path] }] : routes;
 }
 
 /** The first route of a name counts, so an alias never hides a command. */

@@ -124,6 +124,7 @@ describe("the command-line parser", () => {
     expect(meaning("--help")).toEqual(["help", []]);
     expect(meaning("help")).toEqual(["help", []]);
     expect(meaning("box", "-h")).toEqual(["help", ["box"]]);
+    expect(meaning("box", "help", "put")).toEqual(["help", ["box", "put"]]);
     expect(meaning("box", "put", "--help")).toEqual(["help", ["box", "put"]]);
     expect(meaning("box", "put", "k", "-h")).toEqual(["help", ["box", "put"]]);
     expect(meaning("help", "box", "put")).toEqual(["help", ["box", "put"]]);

@@ -86,7 +86,6 @@ test("a hint repeats a line with keys, but no line with a value, a path, a progr
     "lokc a -- login pw",
     "token revok pw",
     "context imprt pw",
-    "kv help put",
   ])
     expect(await hintOf(line)).toMatch(/^did you mean \w+\? See proa help/);
 });
