@@ -28,8 +28,23 @@ test(
     expect(await a.ok("proa node stop")).toBe(`stopped node 1 (pid ${pid})`);
     await b.ok("proa node stop");
     await b.fails("proa node start --existing --detach --timeout 4s", 124, "keeps running as pid");
-    await a.fails("proa node start --existing --detach", 0, "using settings of the last start settings=--no-ui");
+    await a.fails(
+      "proa node start --existing --detach --verbose",
+      0,
+      "using settings of the last start settings=--no-ui",
+    );
     expect(await b.ok("proa get greeting")).toBe("hello");
+  }),
+);
+
+test(
+  "a successful --detach prints the warnings of the node, and leaves its other lines in the log",
+  withDetached(async (a, b) => {
+    await a.ok(`proa context add other --use -e ${b.service}`);
+    const { stderr } = await a.run(`proa node start --init --advertise ${a.at} --detach`);
+    expect(stderr).toMatch(/^\S+ warn +commands use the current context /m);
+    expect(stderr).not.toContain(" info ");
+    expect(await a.ok("cat .local/state/proa/node.log")).toContain(" info ");
   }),
 );
 

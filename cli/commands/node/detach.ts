@@ -35,9 +35,14 @@ const timeoutMsDefault = 60_000;
 /** How many of the node's latest warnings a timeout names. */
 const warningsMax = 4;
 const stderr = 2;
+/** A line of the level `info`, in either format of the log. */
+const infoLine = /^\S+ info |^\{"time":"[^"]*","level":"info"/;
 
-/** Exits as the node does if it fails. A timeout or a signal leaves no process that `proa node stop` cannot find. */
-export async function startDetached(values: NodeValues, context: Context): Promise<never> {
+/**
+ * Exits as the node does if it fails. A timeout or a signal leaves no process that `proa node stop` cannot find.
+ * `inherited` has the flags that the node repeats from its last start.
+ */
+export async function startDetached(values: NodeValues, inherited: string, context: Context): Promise<never> {
   const { output, globals } = context;
   const timeoutMs = globals.timeoutMs ?? timeoutMsDefault;
   if (values.auditLog !== undefined) prepareForAuditLog(values.auditLog);
@@ -80,10 +85,13 @@ export async function startDetached(values: NodeValues, context: Context): Promi
   if (isStopped && !(await stopNode(spawned, performance.now() + stopMs)))
     await killNode(spawned, performance.now() + stopMs);
   const hasSucceeded = isReady && exit === null && !isStopped && node !== null;
+  const omitsInfo = hasSucceeded && !output.verbose;
   if (!hasSucceeded || (output.mode === "table" && !output.quiet))
-    for await (const text of createReadStream(log, { start, encoding: "utf8" })) err(String(text));
+    for await (const line of createInterface(createReadStream(log, { start })))
+      if (!(omitsInfo && infoLine.test(line))) err(`${line}\n`);
   if (hasSucceeded) {
     const { id, pid, service } = node;
+    if (inherited !== "") output.note(`using settings of the last start: ${inherited}`); // one may open a port
     const summary = output.quiet
       ? ""
       : `node ${id} is ready at ${addressText(node, values)} (pid ${pid}, log ${log})\n`;

@@ -67,7 +67,7 @@ async function startNodeIn(
       hasIdentity(values.data) ? question : null,
     );
   }
-  if (detaches) return (await import("./detach.ts")).startDetached(values, context);
+  if (detaches) return (await import("./detach.ts")).startDetached(values, memo.inherited, context);
   const { runNode } = await import("./run.ts");
   const read = async (): Promise<typeof atStart> => {
     const now = await combineStarts({ ...given, file: await configFile(options, context) }, data ?? "", last);
