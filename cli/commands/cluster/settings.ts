@@ -51,7 +51,9 @@ export async function set(
   const settings = isChange ? await admin.changeSettings(changes) : await admin.settings();
   // Scripts get sizes in bytes, and only the settings that are set.
   const listsAll = !isChange && stdoutIsTerminal() && output.mode === "table";
-  const shown = { ...(listsAll && (await visibleDefaults(context))), ...settings };
+  const shown = isChange
+    ? Object.fromEntries(Object.keys(given).map((name) => [name, ({ ...changes, ...settings } as JsonSettings)[name]]))
+    : { ...(listsAll && (await visibleDefaults(context))), ...settings };
   const lines = Object.entries({ ...shown, ...(stdoutIsTerminal() && mapSettings(shown, textOf)) }).map(
     ([name, value]) => `${name}=${String(value)}\n`,
   );
