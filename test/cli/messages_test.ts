@@ -36,7 +36,7 @@ test("each command records its message, and the history shows it as one line of 
     expect(note).toStartWith("some revisions have a message");
     expect(lines.map((line) => line.split("\t").slice(5))).toEqual([[undo(9)], [undo(8)]]);
     expect(await proa("proa kv history k --diff")).toContain(`(no author)  ${quoted}\n`);
-    expect(await proa("proa kv history k")).toBe("9\tput\t2\n8\tput\t1\n");
+    expect(await proa("proa kv history k")).toMatch(/^9\tput\t2\t\S+\t-\n8\tput\t1\t\S+\t-\n$/);
   }));
 
 test("a long or repeated message is a usage error, and an empty one is no message", () =>

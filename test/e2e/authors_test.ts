@@ -68,7 +68,7 @@ test.skipIf(reason !== null)(
     expect(await listed(a, "--since 1h --until now")).toEqual(all);
     await a.fails("proa kv history --prefix app/ --author eve", 5, "has no retained changes that match");
     await a.fails("proa kv history app/", 5, "proa kv history --prefix app/");
-    expect(await a.ok("proa kv history app/port")).toBe("5\tput\t8080\n2\tput\t80");
+    expect(await a.ok("proa kv history app/port")).toMatch(/^5\tput\t8080\t2\S+Z\tbob\n2\tput\t80\t2\S+Z\t\w+$/);
     expect(await a.ok("script -qc 'proa kv history app/port' /dev/null")).toMatch(/^5 +\S+ +bob +put +8080/m);
     const entry = await a.ok("proa kv history --prefix app/ --author bob --diff");
     expect(entry).toMatch(/^revision 5 {2}\S+ {2}bob\n~ app\/port\n {4}-80\n {4}\+8080\nundo: /);

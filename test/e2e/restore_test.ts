@@ -43,7 +43,9 @@ test("a backup under load restores every acknowledged write and its history, in 
     await cluster.caughtUp();
     for (const id of cluster.ids) expect(await lostKeys(cluster, id, acknowledged.slice(0, before))).toEqual([]);
     const proa = (line: string): Promise<string> => cluster.host.ok(`proa ${line}`);
-    expect(await proa("kv history counter")).toMatch(/^5\tput\t4\n *4\tput\t3\n *3\tput\t2\n *2\tput\t1$/);
+    expect(await proa("kv history counter")).toMatch(
+      /^5\tput\t4\t.*\n *4\tput\t3\t.*\n *3\tput\t2\t.*\n *2\tput\t1\t.*$/,
+    );
     expect(await proa(repeated)).toBe("ok rev=5"); // the stored response
     const client = cluster.client();
     expect((await client.get("counter", { revision: 3 })).text).toBe("2");

@@ -21,7 +21,7 @@ test(
     for (const host of [a, b])
       await host.ok(`rm -r data; proa backup restore ../a/backup ${staticFlags(host, [a, b])}`);
     await Promise.all([a.restart(), b.restart()]);
-    expect(await a.ok("proa kv history --space a k")).toBe("3\tput\ta2\n2\tput\ta1");
+    expect(await a.ok("proa kv history --space a k | cut -f 1-3")).toBe("3\tput\ta2\n2\tput\ta1");
     expect((await b.connect({ space: "b" }).put("k", "b3")).revision).toBeGreaterThan(1e15);
     expect(await b.connect().get("k")).toBeNull();
 

@@ -128,15 +128,19 @@ function historyTable(versions: readonly Version[]): string {
   const hasMessages = versions.some(({ message }) => message !== undefined);
   const rows = versions.map((version) => {
     const { time, author, message } = version;
-    const [revision = "", operation = "", ...value] = historyLine(version).slice(0, -1).split("\t");
     const origin = [time === undefined ? "-" : localTimeText(Date.parse(time)), authorText(author ?? null)];
     if (hasMessages) origin.push(message === undefined ? "-" : messageText(message));
-    return [revision, ...origin, operation, ...value];
+    return [`${version.mod_revision}`, ...origin, ...changeFields(version)];
   });
   return table(["REVISION", "TIME", "AUTHOR", ...(hasMessages ? ["MESSAGE"] : []), "OP", "VALUE"], rows);
 }
 
+/** The time and the author are last, because scripts read the value from the third field. */
 function historyLine(version: Version): string {
-  if ("deleted" in version) return `${version.mod_revision}\tdel\n`;
-  return `${version.mod_revision}\tput\t${escapeBytes(bytesOfJson("value", version) ?? new Uint8Array())}\n`;
+  const { mod_revision: revision, time = "-", author = null } = version;
+  return `${[revision, ...changeFields(version), time, author === null ? "-" : authorText(author)].join("\t")}\n`;
+}
+
+function changeFields(version: Version): readonly [operation: string, value: string] {
+  return "deleted" in version ? ["del", ""] : ["put", escapeBytes(bytesOfJson("value", version) ?? new Uint8Array())];
 }
