@@ -11,6 +11,7 @@ import { asksForJson, fullPath, parseCommandLine, type Invocation } from "./pars
 import { helpCommand } from "./parser/usage_error.ts";
 import { rejectReturnsInVariables } from "./parser/carriage_returns.ts";
 import { err, out, stdoutReader, warn, warnings } from "./output/output.ts";
+import { noteDestination } from "./client/destination.ts";
 import { preferRealNode } from "./client/endpoints.ts";
 import type { Selection } from "./client/required_cluster.ts";
 import { finishKeeping, keepContext } from "./client/context_keeping.ts";
@@ -120,6 +121,8 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         }
         if (command.timeLimit === "own") stopTimer?.();
         await runCommand(command, input, context);
+        if (traits.connects && command.readsOnly !== true && !traits.queuesOutput)
+          noteDestination(context, command.inSpace === true);
         return await finishKeeping(context, stopTimer);
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
