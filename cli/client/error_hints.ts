@@ -14,7 +14,7 @@ import { stoppedNodeHint } from "./stopped_node.ts";
 import { clientCommandOf, identifyClusterFor, targetFlags, withConnection } from "./suggested_commands.ts";
 import { connectionVariable, readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
-import { type Flag, mapCommands } from "../../src/lib/messages/connected_command.ts";
+import { mapCommands } from "../../src/lib/messages/connected_command.ts";
 import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
 import { quoteLine, unsetCommand, optionWords, operandWords } from "../../src/lib/text/shell_quote.ts";
 import { durationText } from "../../src/lib/time/duration.ts";
@@ -49,9 +49,7 @@ export async function explain(thrown: ProaError, failed: FailedCommand): Promise
   const parts = [(await hintForCause(error, failed)) ?? error.hintParts].flat();
   if (parts.length === 0) return error;
   if (error.attempts.length === 0) await identifyClusterFor(parts, failed.context);
-  // The cluster that has responded is not the one that the user wants.
-  const target = error.reason === "other_cluster" ? [] : targetFlags(parts, failed.context);
-  const rendered = mapCommands(parts, (command) => render(command, error, { ...failed, target }));
+  const rendered = mapCommands(parts, (command) => render(command, error, failed));
   return error.with({ hint: withoutRepeats(rendered) });
 }
 
@@ -223,13 +221,11 @@ async function termsOf(
 }
 
 /** Completes a suggested command. Changes to users and roles after a denial are for an administrator to run. */
-function render(
-  suggested: SuggestedCommand,
-  { code }: ProaError,
-  failed: FailedCommand & { readonly target: readonly Flag[] },
-): readonly HintPart[] {
+function render(suggested: SuggestedCommand, { code, reason }: ProaError, failed: FailedCommand): readonly HintPart[] {
   const { command } = suggested;
-  const { context, target } = failed;
+  const { context } = failed;
+  // The cluster that has responded is not the one that the user wants.
+  const target = reason === "other_cluster" ? [] : targetFlags(suggested, context);
   const isDenial = code === "FORBIDDEN" || code === "UNAUTHORIZED";
   const isForOthers = isDenial && clientCommandOf(suggested)?.managesAccess === true;
   const ownFlags = connectionFlags(context).filter(([flag]) => flag !== "--user" || code !== "UNAUTHORIZED");

@@ -1,6 +1,6 @@
 /**
- * Makes a suggested command act on the cluster and the space of the command that prints it, or fail. The command may be
- * pasted into a shell with other variables and contexts.
+ * Makes a suggested write act on the cluster and the space of the command that prints it, or fail. The command may be
+ * pasted into a shell with other variables and contexts. A suggested read only repeats the connection flags.
  */
 import {
   commandsIn,
@@ -34,20 +34,18 @@ export function connectedText(hint: Hint, context: Context): string {
 /** Returns a function that adds the connection flags to hints. For a loop, because it reads the saved contexts only once. */
 export function connectorOf(context: Context): (hint: Hint) => Hint {
   let connection: readonly Flag[] | undefined;
-  return (hint) => {
-    const flags = { connection: (connection ??= connectionFlags(context)), target: targetFlags(hint, context) };
-    return mapCommands(hint, (command) => withConnection(command, flags));
-  };
+  return (hint) =>
+    mapCommands(hint, (command) => {
+      connection ??= connectionFlags(context);
+      return withConnection(command, { connection, target: targetFlags(command, context) });
+    });
 }
 
-/**
- * The flags that override the cluster and the space of the shell, for all commands of `hint`: one command may read what
- * the next one writes. A hint that only reads stays short, unless the user has chosen a cluster and it has responded.
- */
-export function targetFlags(hint: Hint, context: Context): readonly Flag[] {
+/** The flags that override the cluster and the space of the shell. A read gets them only if the user has named the cluster. */
+export function targetFlags(command: SuggestedCommand, context: Context): readonly Flag[] {
+  if (!mayChange(command) && context.authentication.clusterId === undefined) return [];
   const { space, endpoints, context: name } = context.globals;
   const cluster = clusterFlag(context);
-  if (!mayChange(hint) && (endpoints === null || cluster === null)) return [];
   const spaceFlag: Flag = ["--space", space ?? "default"];
   if (cluster !== null) return [spaceFlag, cluster];
   if (name !== undefined) return [["--context", name], spaceFlag];
@@ -65,7 +63,8 @@ export async function identifyClusterFor(hint: Hint, context: Context): Promise<
 function mayChange(hint: Hint): boolean {
   return commandsIn(hint).some((command) => {
     const declared = clientCommandOf(command);
-    return declared !== undefined && declared.readsOnly !== true;
+    const listsSettings = command.command.join(" ") === "proa cluster set";
+    return declared !== undefined && declared.readsOnly !== true && !listsSettings;
   });
 }
 

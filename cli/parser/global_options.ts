@@ -14,7 +14,7 @@ export const globalOptions = {
     defaultText: "the context, a node on 127.0.0.1:5001,:5002,:5003, or a running demo",
   }),
   context: option("name", text, "the saved context to use", { defaultText: "the current context" }),
-  clusterId: option("id", clusterIdText, "act only on this cluster, and fail on any other; printed commands have it"),
+  clusterId: option("id", clusterIdText, "act only on this cluster, and fail on any other; suggested writes have it"),
   ca: option("file", pathText, "the CA certificates to trust; enables TLS", {
     defaultText: "ca.crt next to --cert, or the system trust store",
   }),

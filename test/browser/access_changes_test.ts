@@ -78,9 +78,7 @@ async function listsAccess(page: Page, token: string): Promise<void> {
   expect(await rowsOf("Certificates")).toContainEqual(expect.stringMatching(/^ada [\dA-F]+ \d{4}-\S+ \S+ valid/));
   expect((await rowsOf("Certificates"))[0]).toMatch(/^eve .* expires in \d days not seen/);
   expect(await textsOf(page.locator("main .head .command"))).toEqual(
-    ["auth status", "user ls", "role ls", "cert ls", "token ls"].map((words) =>
-      expect.stringMatching(`^proa ${words} --cluster-id [\\w-]+$`),
-    ),
+    ["auth status", "user ls", "role ls", "cert ls", "token ls"].map((words) => `proa ${words}`),
   );
   expect(await page.content()).not.toContain(token.slice(-32));
   expect(await page.getByText(/TLS is off|Users are disabled/).count()).toBe(0);

@@ -90,13 +90,24 @@ test("a hint names the cluster although the command has failed before its first 
     expect(await hintAt(closed)).toContain(`--endpoints ${closed}`);
   }));
 
-test("a hint that only reads names a cluster and a space that were chosen", () =>
+test("a suggested read names the space, and the cluster only if the user has named it", () =>
   withTwoClusters(otherId, async ({ own, other, proa, printer }) => {
     await printer(`proa kv put app/own 1 -e ${own.endpoint} --space prod`);
-    const failure = await printer(`${connectionOf(own.endpoint, { space: "prod" })} proa kv get app/none --json`);
-    const list = JSON.parse(failure.replace(/exit 5$/, "")).error.hint.replace("list the keys: ", "");
+    const hintOf = async (flags: string): Promise<string> => {
+      const get = `${connectionOf(own.endpoint, { space: "prod" })} proa kv get app/none --json ${flags}`;
+      return JSON.parse((await printer(get)).replace(/exit 5$/, "")).error.hint.replace("list the keys: ", "");
+    };
+    expect(await hintOf("")).toBe("proa kv ls app/ --space prod");
+    const list = await hintOf("--cluster-id 012345");
     expect(await proa(`PROA_ENDPOINTS=${own.endpoint} ${list}`)).toBe("app/own\napp/v\n");
     expect(await proa(`PROA_ENDPOINTS=${other.endpoint} ${list}`)).toEndWith("exit 9");
+  }));
+
+test("of a read and a write in one hint, only the write names the cluster", () =>
+  withTwoClusters(otherId, async ({ own, proa }) => {
+    expect(await proa(`PROA_ENDPOINTS=${own.endpoint} proa kv get k --space none`)).toMatch(
+      /hint: proa space ls, or: proa space create none --cluster-id 012345-\w{6}\n/,
+    );
   }));
 
 test("the endpoints of a pasted command do not receive the credentials of another cluster", () =>
@@ -210,3 +221,18 @@ async function closedEndpoint(): Promise<string> {
   await server.stop();
   return `127.0.0.1:${server.port}`;
 }
+
+test("with several contexts, a write says where it went, and a read does not", () =>
+  withTwoClusters(otherId, async ({ own, other, proa }) => {
+    await proa(`proa context add staging --use -e ${own.endpoint} --space prod`);
+    expect(await proa("proa kv put k 1")).toMatch(/^ok rev=\d+\n$/);
+    await proa(`proa context add live -e ${other.endpoint}`);
+    expect(await proa("proa kv put k 1")).toMatch(/^in context staging, space prod\nok rev=\d+\n$/);
+    expect(await proa("proa kv incr n --context live")).toBe("in context live, space default\n1\n");
+    expect(await proa("proa role add r --context live")).toBe("in context live\nok role r\n");
+    expect(await proa(`${connectionOf(other.endpoint)} proa kv put k 1`)).toStartWith(
+      `at ${other.endpoint}, space default\n`,
+    );
+    for (const line of ["kv get k", "kv put k 1 -q", "kv put k 1 --json"])
+      expect(await proa(`proa ${line}`)).not.toContain("staging");
+  }));

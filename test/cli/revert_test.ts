@@ -16,7 +16,7 @@ test("a revert explains that no key matches, or that the old value is compacted"
     await proa("proa cluster compact");
     expect(await proa("proa kv revert a")).toMatch(/Cannot revert a: .* is compacted\nhint: .*backups.*\nexit 5$/);
     expect(await proa("proa kv revert a --rev 2")).toEndWith(
-      `can be undone: proa kv diff a --rev 3 ${targetFlags}\nexit 5`,
+      "proa cluster set shows the retention settings; to see the changes that can be undone: proa kv diff a --rev 3\nexit 5",
     );
   }));
 

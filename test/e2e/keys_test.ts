@@ -131,7 +131,7 @@ test("get, ls, diff and revert take a time", () =>
     expect(await withTime("kv revert --prefix app/")).toBe(
       `reverting to ${inTokyo.replace(" ", "T")}+09:00 (revision 2)\nrestored 1 keys, deleted 1 rev=4\n`,
     );
-    expect(await proa("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
+    expect(await sh("proa kv history app/a | cut -f 1-3")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
   }));
 
 test("a revert to a time before the first write is rejected, with that time in the local zone", () =>
@@ -143,9 +143,7 @@ test("a revert to a time before the first write is rejected, with that time in t
     expect(rejected).toContain(`the first write was at ${inTokyo}`);
     expect(rejected).toMatch(/: proa kv revert --prefix app\/ --rev 1 --space default --cluster-id \S+\nexit 5$/);
     expect(await client.revision()).toBe(2);
-    expect(await proa("proa get app/a --at 1w")).toMatch(
-      /no such key at 2\d{3}-.*\n.*: proa kv ls app\/ --at 1w --space default --cluster-id \S+\n/,
-    );
+    expect(await proa("proa get app/a --at 1w")).toMatch(/no such key at 2\d{3}-.*\n.*: proa kv ls app\/ --at 1w\n/);
     expect(await sh("TZ=Asia/Tokyo proa get a --at 2999-01-01")).toContain("at 2998-12-31T15:00:00Z");
     expect(await sh("TZ=UTC0 proa get a --at 2999-01-01")).toContain("in the future");
     expect(await sh("TZ=UTC-3 proa get a --at 2999-01-01T00:00+03")).toContain("in the future");

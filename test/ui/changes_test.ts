@@ -93,7 +93,7 @@ test("a command quotes its key, and encodes a key that cannot be typed", () => {
 });
 
 test("a command names the page's cluster and space, and its key stays the same", () => {
-  const connected = (hint: Hint): string => hintText(connectedParts(hint, [["--context", "c"]]));
+  const connected = (hint: Hint): string => hintText(connectedParts(hint, [["--context", "c"]], null));
   for (const key of ["a", "it's proa kv get --space x", "--space", "a -e b"]) {
     const command = revisionCommand("revert", { space: "default", key, prefix: "" }, 5);
     expect(connected(command)).toBe(hintText(command).replace("--until 5", "--until 5 --space default --context c"));
@@ -117,9 +117,10 @@ test("each command of the page and of the doctor gets the flags that it takes", 
   );
   expect(printed.length).toBeGreaterThan(40);
   for (const declared of printed) {
-    const line = hintText(connectedParts(proa`${declared.path}`, [["--context", "c"]]));
+    const line = hintText(connectedParts(proa`${declared.path}`, [["--context", "c"]], "aaaaaa"));
     const isClient = traitsOf(declared).connects && declared.path.join(" ") !== "node repair" && line !== "proa ui";
     expect([line, line.includes("--context")]).toEqual([line, isClient]);
+    expect([line, line.includes("--cluster-id")]).toEqual([line, isClient && declared.readsOnly !== true]);
     expect([line, line.includes("--space")]).toEqual([
       line,
       isClient && declared.inSpace === true && !coversAllSpaces(proa`${declared.path}`),

@@ -19,8 +19,7 @@ const clusterId = computed(() => {
 /** The text of `hint`, with the flags that select the cluster of this page in each command. */
 export function connectedText(hint: Hint): string {
   const connection: readonly Flag[] = isGateway ? gatewayFlags.value : [["--endpoints", base.value || homeUrl]];
-  const cluster: readonly Flag[] = clusterId.value === null ? [] : [["--cluster-id", clusterId.value]];
-  return hintText(connectedParts(hint, [...connection, ...cluster]));
+  return hintText(connectedParts(hint, connection, clusterId.value));
 }
 
 /** `runsElsewhere` marks a command for a host of the cluster, which has its own context. */

@@ -2,7 +2,7 @@
 import { type Flag, isCommand, mapCommands, withFlags } from "../../../lib/messages/connected_command.ts";
 import type { Hint, HintPart } from "../../../lib/errors.ts";
 
-/** The page cannot load the table of commands. A test compares both lists with that table. */
+/** The page cannot load the table of commands. A test compares these lists with that table. */
 const hostCommands = [
   "demo",
   "ui",
@@ -27,12 +27,39 @@ const commandsInSpace = [
   "role revoke",
   "context export",
 ];
+const readingCommands = [
+  "kv get",
+  "kv ls",
+  "kv history",
+  "kv diff",
+  "kv export",
+  "kv watch",
+  "locks",
+  "doctor",
+  "cluster status",
+  "node status",
+  "space ls",
+  "space show",
+  "auth status",
+  "user ls",
+  "role ls",
+  "cert ls",
+  "token ls",
+  "backup status",
+  "backup ls",
+];
 
-/** `flags` select the cluster and the user. A command that names no space is for the space `default`. */
-export function connectedParts(hint: Hint, flags: readonly Flag[]): readonly HintPart[] {
+/**
+ * `connection` selects the cluster and the user, and a command that writes also gets `clusterId`. A command that names no
+ * space is for the space `default`.
+ */
+export function connectedParts(hint: Hint, connection: readonly Flag[], clusterId: string | null): readonly HintPart[] {
   return mapCommands(hint, (command) => {
     const isOneOf = (names: readonly string[]): boolean => names.some((name) => isCommand(command, name));
     if (isOneOf(hostCommands)) return command;
-    return withFlags(command, isOneOf(commandsInSpace) ? [["--space", "default"], ...flags] : flags);
+    const space: readonly Flag[] = isOneOf(commandsInSpace) ? [["--space", "default"]] : [];
+    const cluster: readonly Flag[] =
+      clusterId === null || isOneOf(readingCommands) ? [] : [["--cluster-id", clusterId]];
+    return withFlags(command, [...space, ...connection, ...cluster]);
   });
 }
