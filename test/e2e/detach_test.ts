@@ -28,11 +28,7 @@ test(
     expect(await a.ok("proa node stop")).toBe(`stopped node 1 (pid ${pid})`);
     await b.ok("proa node stop");
     await b.fails("proa node start --existing --detach --timeout 4s", 124, "keeps running as pid");
-    await a.fails(
-      "proa node start --existing --detach --verbose",
-      0,
-      "using settings of the last start settings=--no-ui",
-    );
+    await a.fails("proa node start --existing --detach", 0, "using settings of the last start: --no-ui");
     expect(await b.ok("proa get greeting")).toBe("hello");
   }),
 );
