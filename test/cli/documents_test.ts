@@ -148,6 +148,14 @@ test.skipIf(noPyYaml !== null)(`JSON, YAML 1.2 and PyYAML read the same document
   expect(JSON.parse((await run(python, ["-c", program], { stdin: yaml })).stdout)).toEqual(expected);
 });
 
+test("only its owner can read a new document, also in a directory that all users can read", () =>
+  withScene(async ({ client, proa, at }) => {
+    await client.apply("app/", { password: "secret" });
+    fs.chmodSync(at("."), 0o755);
+    await proa("proa kv watch --prefix app/ --write app.json --count 1");
+    expect(fs.statSync(at("app.json")).mode & 0o777).toBe(0o600);
+  }));
+
 test("a watch replaces its file only when the document changes, and keeps the last good one", () =>
   withScene(async ({ client, at, content, start }) => {
     await client.apply("app/", { port: 80 });

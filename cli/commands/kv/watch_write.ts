@@ -49,6 +49,7 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
     space,
     reloads: handler !== null,
     isRepeated: request.count > 1 || handler?.mayRetry === true,
+    isPrivate: document !== null,
   });
   const pin = new HistoryPin();
   // A watch that has started on an empty, unrelated cluster later returns to the cluster that wrote its files.
