@@ -120,7 +120,9 @@ test("keys that resemble paths or queries stay distinct, and are listed in byte 
 test("get, ls, diff and revert take a time", () =>
   onNode(async ({ client, proa, sh }) => {
     await client.put("app/a", "old");
-    expect(await proa("proa cluster set history_age=36h")).toContain("history_age=36h\n");
+    expect(await proa("proa cluster set history_age=36h")).toMatch(
+      /^the history of the space default is kept for at least 36h.*\nhistory_age=36h\n$/,
+    );
     const at = new Date();
     await until("the next second", () => Promise.resolve(Date.now() >= at.getTime() - at.getMilliseconds() + 1050));
     await client.txn({ then: ["app/a", "app/b"].map((put) => ({ put, value: "new" })) });

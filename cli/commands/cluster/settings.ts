@@ -61,8 +61,8 @@ export async function set(
   if ("history_age" in changes && settings.history_age !== undefined) {
     const bytes = sizeText(settings.history_bytes, "exact");
     output.note(
-      `history is kept for at least ${settings.history_age}, as long as it fits in history_bytes (${bytes}) and in memory, ` +
-        "unless dropping it clears a disk alarm",
+      `the history of the space ${context.globals.space ?? "default"} is kept for at least ${settings.history_age}, ` +
+        `as long as it fits in history_bytes (${bytes}) and in memory, unless dropping it clears a disk alarm`,
     );
   }
   if (
