@@ -34,7 +34,7 @@ export const applyMutants: readonly Mutant[] = [
   }),
   wholeMutant("apply: it adopts nothing", {
     file: apply,
-    find: "noAdopt ? [] : undeployed;",
+    find: "sparesHotfixes ? [] : undeployed;",
     replace: "undeployed.slice(0, 0);",
   }),
   wholeMutant("apply: a plain apply overwrites hotfixes", {

@@ -1,11 +1,11 @@
 /**
  * What an apply records beside its keys, and the queries that read those records. Both operations stand only at the end of a
- * branch of a transaction, in this order, and take effect only if the branch has changed a key. They require the feature
- * level `configurations`.
+ * branch of a transaction, in this order, and take effect only if the branch has changed a key. The result of a check needs
+ * no change. They require the feature level `configurations`.
  *
  *     types        entries to the end: u16 keyLength, key, type
  *     type         u8 flags (1: slashes, 2: numbers, 4: none), u8 kind, [u16 count, u16 slashes], [u32 count, u32 numbers]
- *     deployment   u53 restores, u53 undoneTo, prefix
+ *     deployment   u8 flags (1: subject, 2: check), u53 restores, u53 undoneTo, [u53 subject], [u8 check], prefix
  */
 import type { ByteReader } from "../lib/bytes/byte_reader.ts";
 import type { ByteWriter } from "../lib/bytes/byte_writer.ts";
@@ -16,7 +16,10 @@ import {
   constant,
   encode,
   fields,
+  flagged,
+  flags,
   list,
+  oneOf,
   orNull,
   repeated,
   rest,
@@ -57,13 +60,13 @@ export const keyTypeBody = codec<KeyType | null>(
     if (numbers.length > 0) numberList.write(writer, numbers);
   },
   (reader) => {
-    const flags = reader.u8();
-    if (flags === flagNone) return null;
+    const bits = reader.u8();
+    if (bits === flagNone) return null;
     const plain = plainTypes[reader.u8()];
-    if (flags > flagNone || plain === undefined) throw new CorruptError("a type that is not known");
-    if (flags === 0) return plain;
-    const slashes = (flags & flagSlashes) === 0 ? plain.slashes : slashList.read(reader);
-    return { ...plain, slashes, numbers: (flags & flagNumbers) === 0 ? plain.numbers : numberList.read(reader) };
+    if (bits > flagNone || plain === undefined) throw new CorruptError("a type that is not known");
+    if (bits === 0) return plain;
+    const slashes = (bits & flagSlashes) === 0 ? plain.slashes : slashList.read(reader);
+    return { ...plain, slashes, numbers: (bits & flagNumbers) === 0 ? plain.numbers : numberList.read(reader) };
   },
 );
 
@@ -72,12 +75,24 @@ export type TypeChange = ValueOf<typeof typeChange>;
 const typeChange = fields({ key: shortBytes, type: keyTypeBody });
 export const typeChanges = repeated(typeChange, typeChangesMax);
 
-/** Makes the revision a deployment of `prefix`. If `restores` is not 0, the revision returns to the deployment of that number. */
+/** `accepted`: the deployment has passed a check, or a rollback that was no undo has restored it. It can then no longer fail. */
+export type CheckState = ValueOf<typeof checkState>;
+const checkState = oneOf(["pending", "failed", "accepted"], "an unknown state of a check");
+
+/**
+ * Makes the revision a deployment of `prefix`. If `restores` is not 0, the revision returns to the deployment of that number.
+ * With a `subject` and without `restores`, it only records the result of that deployment's check.
+ */
 export type DeploymentOperation = ValueOf<typeof deploymentOperation>;
 export const deploymentOperation = fields({
+  flags,
   restores: u53,
   /** Not 0 for an undo that is part of a deployment: the revision whose keys and hotfixes it restores. */
   undoneTo: u53,
+  /** The revision of a deployment. For a rollback in `then`, the transaction succeeds only while that deployment is in effect. */
+  subject: flagged(1, u53, undefined),
+  /** The state of the new deployment, or the new state of `subject`. */
+  check: flagged(2, checkState, undefined),
   prefix: rest,
 });
 /** The `restores` of a return to keys that are no kept deployment. Its record has the number 0. */
@@ -134,7 +149,10 @@ export type StoredDeployment = ValueOf<typeof storedDeployment>;
 export const storedDeployment = fields({
   /** Counts the deployments of a prefix, from 1. For a rollback, the deployment that it has restored, or 0 for none. */
   number: u53,
-  isRollback: bool,
+  flags,
+  isRollback: flagged(1, constant<boolean>(true), false),
+  /** Absent for a rollback, and for a deployment without a check. */
+  check: flagged(2, checkState, undefined),
   /** As in the operation. */
   undoneTo: u53,
   revision: u53,

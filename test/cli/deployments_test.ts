@@ -143,3 +143,21 @@ test("kv apply --check undoes the apply unless its command succeeds, and keeps s
     expect((await client.apply("app/", { host: "db4", pool: 4 })).deployment).toBe(8);
     expect((await apply(" ")).status).toBe(2);
   }));
+
+test("kv apply --check undoes the deployment of a killed job, and fails if its input was changed", () =>
+  withDeployments(async ({ client, env }) => {
+    const [program, ...words] = proaCommand;
+    const apply = (check: string) =>
+      run(program, [...words, ..."kv apply - --from yaml --prefix app/ --check".split(" "), check], {
+        env,
+        stdin: "host: db4\npool: 2\n",
+      });
+    await apply("kill -KILL $PPID");
+    expect(await apply("false")).toMatchObject({ status: 7, stderr: expect.stringContaining("deployment was undone") });
+    expect((await client.get("app/host")).text).toBe("db3");
+    const hotfix = `${proaCommand.map(quoteWord).join(" ")} put app/host db5`;
+    expect(await apply(hotfix)).toMatchObject({
+      status: 6,
+      stderr: expect.stringContaining("not in effect: app/host"),
+    });
+  }));

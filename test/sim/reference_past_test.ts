@@ -40,7 +40,10 @@ function drawCommand(random, revision) {
     conditions: [],
     then,
     else: [],
-    records: { then: drawRecords(random, nestedKeys), else: {} },
+    records: {
+      then: drawRecords(random, nestedKeys, [revision, Math.max(1, revision - 1), Math.max(1, revision - 2)]),
+      else: {},
+    },
     annotation,
   };
 }

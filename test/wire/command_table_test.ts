@@ -155,7 +155,11 @@ const samples: Record<wire.CommandKind, readonly (readonly [(writer: ByteWriter)
   deployment: [
     [
       (w) => wire.writeDeployment(w, { prefix: key, restores: 3, undoneTo: 5 }),
-      "1b0000000011000000000000000300000000000000056b",
+      "1b000000001200000000000000000300000000000000056b",
+    ],
+    [
+      (w) => wire.writeDeployment(w, { prefix: key, restores: 0, undoneTo: 0, subject: 6, check: "failed" }),
+      "1b000000001b03000000000000000000000000000000000000000000000006016b",
     ],
   ],
   erase: [[(w) => wire.writeErase(w, 5), "1c00000000080000000000000005"]],

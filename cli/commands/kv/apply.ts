@@ -63,7 +63,8 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     dryRun: request.dryRun,
     message: request.message,
     failOnHotfix: request.failOnHotfix,
-    noAdopt: request.noAdopt || check !== null, // an undo would not revert an adoption
+    noAdopt: request.noAdopt,
+    awaitsCheck: check !== null,
     allowShrink: request.allowShrink || puts.length === 0,
     refusalOf(plan: Plan) {
       check?.supervisor.exitIfStopped(); // nothing is written yet
@@ -91,8 +92,9 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
   };
   if (check !== null) {
     const { adoptAfterCheck, checkApply } = await import("./apply_check.ts");
-    const revision = outcome.kind === "unlisted" || differenceCount(outcome.plan) > 0 ? outcome.revision : null;
-    const applied = { client, pin, prefix: request.prefix, revision, report };
+    const { revision } = outcome;
+    const hasWritten = outcome.kind === "unlisted" || revision > outcome.plan.revision;
+    const applied = { client, pin, prefix: request.prefix, wanted, revision, hasWritten, report };
     await checkApply(applied, check, context);
     if (!request.noAdopt) await adoptAfterCheck(applied, wanted, context);
     return;

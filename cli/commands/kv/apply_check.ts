@@ -8,31 +8,26 @@ import { reportHotfixes } from "./apply_hotfixes.ts";
 import { differenceCount } from "./apply_report.ts";
 import { kvCommand } from "./hints.ts";
 import { applyKeys, type ApplyRequest } from "../../../src/client/apply/apply.ts";
+import { acceptApply, type CheckedApply, rejectApply } from "../../../src/client/apply/check.ts";
 import type { Plan } from "../../../src/client/apply/plan.ts";
 import type { Refusal } from "../../../src/client/apply/refusals.ts";
-import { undoRevision } from "../../../src/client/apply/undo.ts";
 import type { Client } from "../../../src/client/client.ts";
-import type { HistoryPin } from "../../../src/client/history_pin.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Ending } from "../../../src/runtime/launcher.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
 
-export interface CheckedApply {
+export interface ReportedApply extends CheckedApply {
   readonly client: Client;
-  readonly pin: HistoryPin;
-  readonly prefix: string;
-  /** Null if the apply has written nothing. */
-  readonly revision: number | null;
   /** Prints the result of the apply. A killed job leaves its undo command in the log. */
   readonly report: () => Promise<void>;
 }
 
 /**
- * Resolves if the check has passed. `supervisor` was opened before the apply, so a signal during the apply leads to the undo
+ * Resolves if the check has passed, and the input is in effect. `supervisor` was opened before the apply, so a signal during the apply leads to the undo
  * too. After a signal, this ends the process as that signal would.
  */
 export async function checkApply(
-  applied: CheckedApply,
+  applied: ReportedApply,
   { command, supervisor }: { readonly command: string; readonly supervisor: Supervisor },
   context: Context,
 ): Promise<void> {
@@ -42,14 +37,12 @@ export async function checkApply(
     await applied.report();
     if (!supervisor.stopped.aborted)
       ending = await supervisor.run({ command: lineOf(command, context), variables: {} });
-    if (!supervisor.stopped.aborted) {
-      if (ending?.status === 0) return;
-      cause = `the check exited with ${ending?.status}`;
-    }
+    if (!supervisor.stopped.aborted) cause = `the check exited with ${ending?.status}`;
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     cause = `the check could not run (${error.message})`;
   }
+  if (ending?.status === 0 && !supervisor.stopped.aborted) return acceptApply(applied.client, applied);
   const failure = await undo(applied, cause);
   if (!supervisor.stopped.aborted) throw failure;
   const connected =
@@ -63,7 +56,7 @@ export async function checkApply(
  * its own if the apply has changed nothing. A failure leaves them hotfixes, which is safe.
  */
 export async function adoptAfterCheck(
-  { client, pin, revision }: CheckedApply,
+  { client, pin, hasWritten }: ReportedApply,
   applied: ApplyRequest,
   context: Context,
 ): Promise<void> {
@@ -71,16 +64,16 @@ export async function adoptAfterCheck(
     ...applied,
     ifRevision: null,
     requestId: null,
-    noAdopt: false,
-    noDeployment: revision !== null,
-    message: revision === null ? applied.message : "Adopt the hotfixes that the input keeps",
+    awaitsCheck: false,
+    noDeployment: hasWritten,
+    message: hasWritten ? "Adopt the hotfixes that the input keeps" : applied.message,
     refusalOf: (plan: Plan): Refusal | null =>
-      differenceCount(plan) === 0 ? null : { reason: "hotfix", problem: "keys were changed during the check" },
+      differenceCount(plan) === 0 ? null : { reason: "hotfix", problem: "keys were changed after the check" },
   };
   try {
     const outcome = await applyKeys({ store: client, clock: systemPlatform.clock }, request, pin.add({}));
     if (outcome.kind === "done") reportHotfixes(outcome, false, context);
-    else context.output.note("keys were changed during the check, so no hotfix was adopted");
+    else context.output.note("keys were changed after the check, so no hotfix was adopted");
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     warn(`the check has passed, but the hotfixes that the input keeps may remain hotfixes: ${error.message}`);
@@ -94,22 +87,37 @@ function lineOf(command: string, { output }: Context): string {
 }
 
 /** Returns the error that says in which state the prefix is left. */
-async function undo(applied: CheckedApply, cause: string): Promise<ProaError> {
-  const { client, pin, prefix, revision } = applied;
-  const failure = (text: string, changed: "yes" | "no"): ProaError =>
-    new ProaError("CHECK_FAILED", `${text}: ${cause}`, { applied: changed });
-  if (revision === null) return failure("The apply had no changes to undo", "no");
-  try {
-    await undoRevision(client, { prefix, revision, pin }, { asDeployment: true, message: `Undo: ${cause}` });
-    return failure("The apply was undone", "yes");
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    const state = error.applied === "no" ? "is still in effect" : "may still be in effect";
-    const repeat = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision, "--as-deployment"]);
-    return new ProaError(error.code, `The apply ${state}, although ${cause}. ${error.message}`, {
-      hint: error.code === "PRECONDITION_FAILED" ? error.hintParts : ["to repeat the undo: ", repeat],
-      applied: "yes",
-      cause: error,
-    });
+async function undo(applied: ReportedApply, cause: string): Promise<ProaError> {
+  const { client, prefix, hasWritten } = applied;
+  const outcome = await rejectApply(client, applied, `Undo: ${cause}`);
+  const subject = hasWritten ? "The apply" : "The unchecked deployment";
+  if (outcome.kind !== "stuck") {
+    const isChanged = hasWritten || outcome.kind === "undone";
+    return new ProaError(
+      "CHECK_FAILED",
+      `${outcome.kind === "undone" ? `${subject} was undone` : outcomeTexts[outcome.kind]}: ${cause}`,
+      {
+        applied: isChanged ? "yes" : "no",
+      },
+    );
   }
+  const { error, revision, earlier } = outcome;
+  const state = error.applied === "no" ? "is still in effect" : "may still be in effect";
+  const problem =
+    earlier === null
+      ? `${subject} ${state}, although ${cause}`
+      : `${subject} was undone: ${cause}. Deployment ${earlier} ${state}, although it has failed its check too`;
+  const repeat =
+    revision && kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision, "--as-deployment"]);
+  return new ProaError(error.code, `${problem}. ${error.message}`, {
+    hint: error.code === "PRECONDITION_FAILED" || !repeat ? error.hintParts : ["to repeat the undo: ", repeat],
+    applied: "yes",
+    cause: error,
+  });
 }
+
+const outcomeTexts = {
+  replaced: "Nothing was undone, because the apply is no longer in effect",
+  accepted: "Nothing was undone, because the deployment was accepted before",
+  unchanged: "The apply had no changes to undo",
+} as const;

@@ -153,7 +153,7 @@ const apply = command({
     check: option(
       "command",
       text,
-      "run this after the apply; if it fails or is cancelled, undo the apply, else adopt the hotfixes that the input keeps",
+      "run this after the apply; if it fails or is cancelled, undo the deployment, unless it was replaced or has passed a check before",
     ),
     message,
     from,

@@ -54,6 +54,8 @@ export interface ApplyRequest extends WantedKeys {
   readonly failOnHotfix?: boolean | undefined;
   /** Leaves the unchanged keys alone, so that the hotfixes among them remain hotfixes. */
   readonly noAdopt?: boolean | undefined;
+  /** A check follows (check.ts). The revision has all that a reader can see, and leaves the adoption of hotfixes until after the check. */
+  readonly awaitsCheck?: boolean | undefined;
   /** The revision takes no number among the deployments of the prefix. */
   readonly noDeployment?: boolean | undefined;
   /**
@@ -205,21 +207,24 @@ interface PrefixState {
 }
 
 function additionsOf(request: ApplyRequest, state: PrefixState, scope: RecordScope): Additions {
-  const { prefix, restores, noAdopt = false, noDeployment = false } = request;
+  const { prefix, restores, noAdopt = false, noDeployment = false, awaitsCheck = false } = request;
   const { plan, undeployed } = state;
-  const adoptable = noAdopt ? [] : undeployed;
+  const sparesHotfixes = noAdopt || awaitsCheck;
+  const adoptable = sparesHotfixes ? [] : undeployed;
   if (scope === "none") return { adoptable, carriers: [], records: [], deployment: null };
   const written = [...plan.changes, ...adoptable];
   const writtenKeys = new Set(scope === "all" ? [] : written.map(({ key }) => keyText(key)));
   const records = plan.records.filter(
     ({ key, isRequired }) => scope === "all" || isRequired || writtenKeys.has(keyText(key)),
   );
-  const deployment = scope === "all" && !noDeployment ? { prefix, restores: restores ?? 0, undoneTo: 0 } : null;
+  const check = awaitsCheck ? ({ check: "pending" } as const) : {};
+  const deployment =
+    scope === "all" && !noDeployment ? { prefix, restores: restores ?? 0, undoneTo: 0, ...check } : null;
   // The write of a hotfix would adopt it.
-  const spared = new Set(noAdopt ? undeployed : []);
+  const spared = new Set(sparesHotfixes ? undeployed : []);
   const unchanged = state.unchanged.filter((planned) => !spared.has(planned));
   const carriers = neighboursOf(plan.nullChanges, { written, unchanged });
-  const isNew = records.length > 0 || (deployment !== null && state.isFirst);
+  const isNew = records.length > 0 || (deployment !== null && state.isFirst && !awaitsCheck);
   const needsRevision =
     plan.nullChanges.length > 0 || (restores ?? state.current) !== state.current || (isNew && !noAdopt);
   const isEmpty = written.length + carriers.length === 0;

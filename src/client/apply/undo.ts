@@ -6,7 +6,7 @@ import type { CallOptions, MessageOptions } from "../calls.ts";
 import type { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { differences } from "../keys/differences.ts";
-import { revert, revertAtomically, type RevertObstacle } from "../keys/revert.ts";
+import { type Difference, isFirstRecord, revert, revertAtomically, type RevertObstacle } from "../keys/revert.ts";
 import { readerOf, revertStoreOf } from "../keys/revert_store.ts";
 import { type WholeStateClient, wholeStateText } from "../keys/whole_state.ts";
 import { NotAppliedError, outcomeError, UnknownOutcomeError } from "../outcomes.ts";
@@ -26,20 +26,31 @@ export interface UndoOptions extends CallOptions, MessageOptions {
 
 export type UndoClient = WholeStateClient & Pick<KeyStore, "checkOptions"> & { readonly space: string };
 
-/** Returns the keys that it has skipped, and the number of revisions that it has taken. `pin` is that of the apply. */
+/** The revision of an apply. */
+export interface AppliedRevision {
+  readonly prefix: string;
+  readonly revision: number;
+  /** That of the apply. */
+  readonly pin: HistoryPin;
+  /** The revision is a kept deployment, and an atomic undo rejects unless that deployment is in effect. */
+  readonly onlyInEffect?: boolean;
+}
+
+/** Returns the keys that it has skipped, and the number of revisions that it has taken. */
 export async function undoRevision(
   client: UndoClient,
-  { prefix, revision, pin }: { readonly prefix: string; readonly revision: number; readonly pin: HistoryPin },
+  { prefix, revision, pin, onlyInEffect = false }: AppliedRevision,
   options: UndoOptions,
 ): Promise<{ readonly skipped: readonly Uint8Array[]; readonly revisions: number }> {
   client.checkOptions("undo", options);
   const limits = pin.add({ timeoutMs: options.timeoutMs, signal: options.signal });
   const span = { from: revision - 1, until: revision };
-  const changes = differences(readerOf(client, limits), { prefix }, span, { leases: true });
+  const changes = withOneWrite(differences(readerOf(client, limits), { prefix }, span, { leases: true }));
   const annotation = {
     message: options.message,
     deployedRevision: options.asDeployment === true ? span.from : undefined,
     atomic: options.atomic === false ? undefined : { selection: { prefix }, ...span },
+    subject: onlyInEffect ? revision : undefined,
   };
   const sent = new SentWrites();
   const store = revertStoreOf(client, limits, annotation, sent);
@@ -56,6 +67,18 @@ export async function undoRevision(
     throw sent.mayHaveEffect ? partialUndoError(error, options) : error;
   }
   return { skipped, revisions: revisions.size };
+}
+
+/** A revert removes first records only together with a write. If the apply has changed nothing else, one of them is that write. */
+async function* withOneWrite(changes: AsyncIterable<Difference>): AsyncGenerator<Difference, void, void> {
+  let held: Difference | null = null;
+  let hasWrite = false;
+  for await (const change of changes) {
+    hasWrite ||= !isFirstRecord(change);
+    if (held === null && !hasWrite) held = change;
+    else yield change;
+  }
+  if (held?.types !== undefined) yield { ...held, types: { ...held.types, isFirst: hasWrite } };
 }
 
 /** A {@link NotAppliedError} or the reason of an abort would tell the caller that nothing was written. */

@@ -64,11 +64,16 @@ export function numberAt({ deployments }: DeployedPrefix, revision = Infinity): 
 
 /**
  * The number of the deployment that the one in effect has replaced. It need not be the next lower number, so going back
- * skips a deployment that was undone.
+ * skips a deployment that was undone. It also skips one that has failed its check, but was replaced before its undo.
  */
 export function previousNumber(deployed: DeployedPrefix): number | null {
-  const current = numbered(deployed, numberAt(deployed));
-  return current && numberAt(deployed, current.revision - 1);
+  let later = numbered(deployed, numberAt(deployed));
+  while (later !== null) {
+    const number = numberAt(deployed, later.revision - 1);
+    later = numbered(deployed, number);
+    if (later?.check !== "failed") return number;
+  }
+  return null;
 }
 
 /** The deployment that a revert of `range` from the revision `until` back to `from` puts into effect, if it changes that. */

@@ -2,6 +2,7 @@
 import { compareBytes } from "../../lib/bytes/key_order.ts";
 import { keyBytes, type KeyRange } from "../../wire/mod.ts";
 import type { OperationRunner } from "../calls.ts";
+import { numberAt } from "./deployments.ts";
 import type { KeyStore } from "./key_store.ts";
 import type { KeyValue } from "./key_value.ts";
 import { changesLock, type Difference, haveSameValue, isFirstRecord, needsRevert } from "./revert.ts";
@@ -27,7 +28,7 @@ export async function* differences(
   let revertsFirstRecords: boolean | undefined;
   for await (const change of withTypes(pairsOf(client, selection, { from, until }), { before, after })) {
     if (isFirstRecord(change)) {
-      // A later deployment has relied on the records.
+      // A later deployment that is in effect relies on the records.
       if (leases && (revertsFirstRecords ??= !(await isDeployedAfter(client, range, until)))) yield change;
       continue;
     }
@@ -71,5 +72,5 @@ async function typesAt(client: OperationRunner, range: KeyRange, revision: numbe
 
 async function isDeployedAfter(client: OperationRunner, range: KeyRange, revision: number): Promise<boolean> {
   const prefixes = await readDeployments(client, range);
-  return prefixes.some(({ deployments }) => deployments.some((one) => one.revision > revision));
+  return prefixes.some((one) => numberAt(one) !== numberAt(one, revision));
 }

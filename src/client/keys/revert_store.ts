@@ -27,6 +27,8 @@ export interface RevertAnnotation extends MessageOptions {
   readonly deployedRevision?: number | undefined;
   /** Set if the revert takes one revision. It is then recorded as a rollback if it ends the deployment in effect. */
   readonly atomic?: { readonly selection: Selection; readonly from: number; readonly until: number } | undefined;
+  /** The revision of the deployment that an atomic revert ends. The revert rejects unless that deployment is in effect. */
+  readonly subject?: number | undefined;
 }
 
 const concurrentQueriesMax = 128;
@@ -35,7 +37,7 @@ const concurrentQueriesMax = 128;
 export function revertStoreOf(
   client: RevertClient,
   limits: CallOptions = {},
-  { message, deployedRevision, atomic }: RevertAnnotation = {},
+  { message, deployedRevision, atomic, subject }: RevertAnnotation = {},
   sent = new SentWrites(),
 ): RevertStore {
   // A query for none of the lease's keys needs no permission.
@@ -52,7 +54,9 @@ export function revertStoreOf(
     if (atomic === undefined) return null;
     const range = rangeOf(atomic.selection);
     const restored = restoredBy(await readDeployments(client, range, limits), range, atomic);
-    return restored && { ...restored, undoneTo: deployedRevision ?? 0 };
+    if (restored === null && subject !== undefined)
+      throw new NotAppliedError("PRECONDITION_FAILED", "Cannot undo: the deployment is no longer in effect");
+    return restored && { ...restored, undoneTo: deployedRevision ?? 0, ...(subject !== undefined && { subject }) };
   };
   /** The hotfixes that the reverted revisions have written again unchanged. Unless the revert writes them too, they count as deployed. */
   const adoptedBeside = async ({ then }: RevertTxn): Promise<readonly KeyState[]> => {

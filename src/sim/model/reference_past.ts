@@ -1,10 +1,10 @@
 /** The recorded types and the kept deployments: an independent model of src/store/key_types.ts and src/store/past. */
 import { isDeepStrictEqual } from "node:util";
 import type { KeyType } from "../../lib/documents/value_types.ts";
-import { restoresNone } from "../../wire/mod.ts";
+import { type CheckState, restoresNone } from "../../wire/mod.ts";
 import { isIn, type KeySpan, spanOfPrefix } from "../workload/operations.ts";
 import type { Deployment } from "../workload/queries.ts";
-import type { Records, TypeEntry } from "../workload/records.ts";
+import type { DeploymentRecord, TypeEntry } from "../workload/records.ts";
 
 /** Only an erasure removes one from the model. */
 export interface TypeChange extends TypeEntry {
@@ -59,7 +59,7 @@ export function withTypes(
 /** `pasts` after a revision that has deployed `prefix`, or has restored one of its deployments. */
 export function withDeployment(
   pasts: readonly Past[],
-  { prefix, restores, undoneTo = 0 }: NonNullable<Records["deployment"]>,
+  { prefix, restores, undoneTo = 0, check }: DeploymentRecord,
   origin: Pick<Deployment, "revision" | "author" | "message">,
 ): readonly Past[] {
   const old = pasts.find((one) => one.prefix === prefix) ?? {
@@ -77,11 +77,31 @@ export function withDeployment(
   if (isRollback && (restored > old.lastNumber || old.lastNumber === 0)) return pasts;
   const lastNumber = old.lastNumber + (isRollback ? 0 : 1);
   const deployments = [
-    { number: isRollback ? restored : lastNumber, isRollback, undoneTo: isRollback ? undoneTo : 0, ...origin },
-    ...old.deployments,
+    isRollback
+      ? { number: restored, isRollback, undoneTo, ...origin }
+      : { number: lastNumber, isRollback, ...(check && { check }), undoneTo: 0, ...origin },
+    ...old.deployments.map((one) => (one.number === restored && undoneTo === 0 ? checked(one, "accepted") : one)),
   ];
   return [...pasts.filter((one) => one !== old), { ...old, lastNumber, deployments }].sort((a, b) =>
     a.prefix < b.prefix ? -1 : 1,
+  );
+}
+
+/** `pasts` after the result of a check. */
+export function withCheck(pasts: readonly Past[], { prefix, subject, check }: DeploymentRecord): readonly Past[] {
+  const change = (one: Deployment): Deployment => (one.revision === subject && check ? checked(one, check) : one);
+  return pasts.map((past) => (past.prefix === prefix ? { ...past, deployments: past.deployments.map(change) } : past));
+}
+
+function checked(deployment: Deployment, check: CheckState): Deployment {
+  return (deployment.check ?? "accepted") === "accepted" ? deployment : { ...deployment, check };
+}
+
+/** Whether `record` is a rollback of a certain deployment, which is not in effect. */
+export function missesSubject(pasts: readonly Past[], record: DeploymentRecord | undefined): boolean {
+  if (record?.subject === undefined || record.restores === 0) return false;
+  return pasts.some(
+    (past) => past.prefix === record.prefix && (inEffectAt(past, Infinity)?.revision ?? 0) !== record.subject,
   );
 }
 

@@ -37,9 +37,11 @@ import {
   evicted,
   numbered,
   withEdit,
+  missesSubject,
   type Past,
   type TypeChange,
   typesAt,
+  withCheck,
   withDeployment,
   withFloor,
   withTypes,
@@ -286,7 +288,9 @@ export class ReferenceStore {
   }
 
   private executeTxn(txn: Transaction): CommandResponse {
-    const succeeded = txn.conditions.every((condition) => this.holds(condition));
+    const succeeded =
+      txn.conditions.every((condition) => this.holds(condition)) &&
+      !missesSubject(this.pasts, txn.records?.then.deployment);
     const branch = succeeded ? txn.then : txn.else;
     const missing = this.missingLease(branch);
     if (missing !== null) return missing;
@@ -299,7 +303,10 @@ export class ReferenceStore {
       return operation.kind === "put" ? { kind: "put", modRevision: revision } : { kind: "delete", deleted: count };
     };
     const operations = branch.map(executeOperation);
-    if (changed > 0) this.record(txn.records?.[succeeded ? "then" : "else"]);
+    const { types, deployment } = txn.records?.[succeeded ? "then" : "else"] ?? {};
+    const isCheck = deployment?.restores === 0 && deployment.subject !== undefined;
+    if (isCheck) this.pasts = withCheck(this.pasts, deployment);
+    if (changed > 0) this.record({ types, deployment: isCheck ? undefined : deployment });
     return { ...this.emptyResponse, changed, txn: { succeeded, operations } };
   }
 

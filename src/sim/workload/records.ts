@@ -14,8 +14,13 @@ export interface TypeEntry {
 
 export interface Records {
   readonly types?: readonly TypeEntry[] | undefined;
-  /** With `restores` above 0, a rollback to the deployment of that number. */
-  readonly deployment?: { readonly prefix: string; readonly restores: number; readonly undoneTo?: number } | undefined;
+  readonly deployment?: DeploymentRecord | undefined;
+}
+
+/** With `restores` above 0, a rollback to the deployment of that number. Otherwise, with a `subject`, the result of its check. */
+export interface DeploymentRecord extends Pick<wire.DeploymentOperation, "restores" | "subject" | "check"> {
+  readonly prefix: string;
+  readonly undoneTo?: number;
 }
 
 /** The keys of a run with records. Some of them are also prefixes. */
@@ -23,17 +28,23 @@ export const nestedKeys = ["a", "a/", "a/a", "a/b", "a/b/a", "b/a"];
 /** They nest and overlap. */
 export const deployedPrefixes = ["a/", "a/", "a/", "a/b", "a/b/", "a", "b/"];
 
-export function drawRecords(random: Random, keys: readonly string[]): Records {
+/** Some of the `revisions` should be deployments. */
+export function drawRecords(random: Random, keys: readonly string[], revisions: readonly number[]): Records {
   const entryOf = (key: string): TypeEntry => ({ key, type: happens(random, 0.2) ? null : drawType(random) });
   // The last key never exists, like that of a null.
   const typed = sample(random, [...keys, "a/n"], random.integer(1, 3)).toSorted();
   const prefix = happens(random, 0.02) ? "" : pick(random, deployedPrefixes);
   return {
     ...(happens(random, 0.6) && { types: typed.map(entryOf) }),
-    ...(happens(random, 0.7) && {
-      deployment: { prefix, restores: happens(random, 0.25) ? pick(random, [1, 2, 3, 4, 5, wire.restoresNone]) : 0 },
-    }),
+    ...(happens(random, 0.7) && { deployment: drawDeployment(random, prefix, revisions) }),
   };
+}
+
+function drawDeployment(random: Random, prefix: string, revisions: readonly number[]): DeploymentRecord {
+  const restores = happens(random, 0.25) ? pick(random, [1, 2, 3, 4, 5, wire.restoresNone]) : 0;
+  if (revisions.length === 0 || happens(random, 0.7))
+    return { prefix, restores, ...(happens(random, 0.6) && { check: "pending" }) };
+  return { prefix, restores, subject: pick(random, revisions), check: pick(random, ["failed", "accepted"] as const) };
 }
 
 function drawType(random: Random): KeyType {
@@ -59,10 +70,10 @@ export function recordsIn(branch: Uint8Array): Records {
       const types = decode(wire.typeChanges, cursor.body()).map(({ key, type }) => ({ key: wire.keyText(key), type }));
       records = { ...records, types };
     } else if (cursor.kind === "deployment") {
-      const { prefix, restores, undoneTo } = decode(wire.deploymentOperation, cursor.body());
+      const { prefix, undoneTo, ...others } = decode(wire.deploymentOperation, cursor.body());
       records = {
         ...records,
-        deployment: { prefix: wire.keyText(prefix), restores, ...(undoneTo > 0 && { undoneTo }) },
+        deployment: { prefix: wire.keyText(prefix), ...others, ...(undoneTo > 0 && { undoneTo }) },
       };
     }
   }

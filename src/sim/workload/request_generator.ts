@@ -81,7 +81,7 @@ export class RequestGenerator {
   }
 
   private recordingTransaction(): Transaction {
-    const draw = () => drawRecords(this.records, this.plan.keys);
+    const draw = () => drawRecords(this.records, this.plan.keys, [...this.revisions.values()]);
     const txn = this.transaction();
     const conditions = happens(this.records, 0.7) ? [] : txn.conditions;
     return withRecords({ ...txn, conditions }, { then: draw(), else: happens(this.records, 0.3) ? draw() : {} });

@@ -2,7 +2,7 @@
 import { crc32 } from "../../lib/bytes/checksum.ts";
 import { compareBytes, isPrefixOf, prefixEnd } from "../../lib/bytes/key_order.ts";
 import { simulation } from "../../lib/simulation.ts";
-import type { DeploymentsResponse, KeyRange } from "../../wire/mod.ts";
+import type { CheckState, DeploymentsResponse, KeyRange } from "../../wire/mod.ts";
 import { hashOfNumbers, type RecordHash, StateHash } from "../state_hash.ts";
 import type { KeptVersion } from "./kept_versions.ts";
 
@@ -43,6 +43,7 @@ export interface JournalState {
 type EditWithVersions = Edit & { readonly written: readonly KeptVersion[] };
 
 const utf8 = new TextEncoder();
+const checkNumbers = { pending: 2, failed: 3, accepted: 4 } as const;
 
 export class Journal {
   readonly range: KeyRange;
@@ -149,6 +150,14 @@ export class Journal {
       .filter((one, at) => one.isRollback && deployments[at + 1]?.isRollback !== false)
       .at(-rollbacksMax);
     this.deployments = [...deployments.filter((one) => one !== evicted), { ...rollback, isRollback: true }];
+    // A user has chosen that deployment, so no check takes it back.
+    if (rollback.undoneTo === 0) this.recordCheck(({ number }) => number === rollback.number, "accepted");
+  }
+
+  /** A deployment that was accepted, or was made without a check, stays so: a later check may fail for any other reason. */
+  recordCheck(isSubject: (deployment: KeptDeployment) => boolean, check: CheckState): void {
+    const isOpen = (one: KeptDeployment): boolean => one.check === "pending" || one.check === "failed";
+    this.deployments = this.deployments.map((one) => (isOpen(one) && isSubject(one) ? { ...one, check } : one));
   }
 
   addEdit(edit: EditWithVersions): void {
@@ -285,11 +294,13 @@ function hashOfEdit({ revision, second, bytes }: Edit): RecordHash {
 function numbersOf({
   number,
   isRollback,
+  check,
   undoneTo,
   revision,
   second,
   author,
   message,
 }: KeptDeployment): readonly number[] {
-  return [number, Number(isRollback), undoneTo, revision, second ?? 0, crc32(utf8.encode(`${author}\0${message}`))];
+  const kind = check === undefined ? Number(isRollback) : checkNumbers[check];
+  return [number, kind, undoneTo, revision, second ?? 0, crc32(utf8.encode(`${author}\0${message}`))];
 }

@@ -2,6 +2,7 @@
 import { compareBytes, isPrefixOf, successor } from "../../lib/bytes/key_order.ts";
 import { mark } from "../../lib/simulation.ts";
 import {
+  type CheckState,
   type DeploymentOperation,
   type DeploymentsResponse,
   keyBytes,
@@ -104,6 +105,20 @@ export class Past {
         deployments: journal.deployments.map((one) => ({ ...one, ...hidden })).reverse(),
       };
     });
+  }
+
+  /** Whether `prefix` keeps deployments, and the one at `revision` is not in effect. */
+  isReplaced(prefix: Uint8Array, revision: number): boolean {
+    return (this.journalOf(prefix)?.inEffectAt(Infinity) ?? revision) !== revision;
+  }
+
+  /** Records the result of a check of the deployment at `revision`, if that is kept. It takes no revision. */
+  recordCheck(prefix: Uint8Array, revision: number, result: CheckState | undefined): void {
+    const journal = this.journalOf(prefix);
+    if (journal === null || result === undefined) return;
+    this.generation++;
+    this.changed.add(journal);
+    journal.recordCheck((one) => one.revision === revision, result);
   }
 
   /** Whether an erasure up to `revision` would drop anything of a journal. */
@@ -233,13 +248,27 @@ export class Past {
     return this.prefixes.covering(range.start).filter((journal) => journal.contains(range));
   }
 
+  private journalOf(prefix: Uint8Array): Journal | null {
+    const journal = this.prefixes.innermost(prefix);
+    return journal?.prefix.length === prefix.length ? journal : null;
+  }
+
   /** Returns the journal of the prefix; null for a rollback of a prefix that has none. */
-  private addDeployment({ prefix, restores, undoneTo }: DeploymentOperation, second: number | null): Journal | null {
+  private addDeployment(
+    { prefix, restores, undoneTo, check }: DeploymentOperation,
+    second: number | null,
+  ): Journal | null {
     const { revision, versions, history } = this.keys;
     const { author, annotation } = versions.attributionOf(history.at(history.length - 1));
-    const origin = { revision, second, author, message: annotation?.message ?? "" };
-    let journal = this.prefixes.innermost(prefix);
-    if (journal?.prefix.length !== prefix.length) {
+    const origin = {
+      revision,
+      second,
+      author,
+      message: annotation?.message ?? "",
+      ...(restores === 0 && check && { check }),
+    };
+    let journal = this.journalOf(prefix);
+    if (journal === null) {
       if (restores !== 0) return null;
       this.prefixes.add((journal = new Journal(Uint8Array.from(prefix), revision - 1)));
     }
