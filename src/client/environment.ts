@@ -28,19 +28,17 @@ export function optionsFromEnvironment(
   const variable = (name: string): string | undefined => variableIn(env, `PROA_${name}`);
   const listed = variable("ENDPOINTS");
   const timeout = variable("TIMEOUT");
-  const target = withParentTarget(
-    { context, endpoints: options.endpoints, ca: options.tls?.ca, space: options.space },
-    env,
-  );
+  const files = { ca: options.tls?.ca, cert: options.tls?.cert, key: options.tls?.key };
+  const target = withParentTarget({ context, endpoints: options.endpoints, space: options.space, ...files }, env);
   rejectEmptyVariables(target, env);
   rejectContradictedContext({ ...target, context }, env);
   const given = {
     endpoints: target.endpoints ?? (listed === undefined ? undefined : splitEndpoints(listed)),
     ca: target.ca ?? variable("CA"),
-    cert: options.tls?.cert ?? variable("CERT"),
-    key: options.tls?.key ?? variable("CERT_KEY"),
+    cert: target.cert ?? variable("CERT"),
+    key: target.key ?? variable("CERT_KEY"),
     space: target.space ?? variable("SPACE"),
-    ...(options.credentials ?? givenCredentials(variable("USER"), env)),
+    ...(options.credentials ?? givenCredentials(target.user ?? variable("USER"), env)),
   };
   const settings = withContext(given, { env, name: target.context });
   const { endpoints, ca, cert, key, inline, user, password, token, space, kept } = settings;

@@ -7,6 +7,7 @@ import {
   connectionVariable,
   contextNamed,
   type Contexts,
+  contextsFile,
   foreignEndpoints,
   readContexts,
   variableIn,
@@ -58,7 +59,7 @@ export function overrideOfCurrent(all: Contexts, env: Variables): string | null 
   const saved = all.current === null ? null : contextNamed(all, all.current);
   const name = all.current ?? "";
   const parent = parentIn(env);
-  if (parent !== null && parent.context !== all.current) return parentVariable;
+  if (parent?.contextsFile === contextsFile(env) && parent.context !== all.current) return parentVariable;
   if ((variableIn(env, "PROA_CONTEXT") ?? all.current) !== all.current) return "PROA_CONTEXT";
   const text = variableIn(env, connectionVariable);
   if (text !== undefined) {

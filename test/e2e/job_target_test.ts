@@ -37,5 +37,9 @@ test("a job follows the context, the endpoints and the space of its parent, and 
       expect(await bash(`PROA_SPACE=default proa lock a ${staging} -- ${get}`)).toContain("PROA_SPACE names another");
       const variables = await bash(`proa lock a ${staging} --user ada:hunter2 -- env`);
       expect(variables).toMatch(/^(?!.*hunter2).*PROA_PARENT=/s);
+      const withUser = `proa lock a ${staging} --user ada:hunter2 -- ${process.execPath} -e '${program}'`;
+      expect(await bash(withUser)).toContain("PROA_PASSWORD is not set");
+      const elsewhereHome = `env HOME=${home}/service sh -ec 'proa context add own -e ${endpoint} --use; ${get}'`;
+      expect(await bash(`proa context use here; proa lock a -- ${elsewhereHome}`)).toBe("default");
     }),
   ));
