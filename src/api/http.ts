@@ -22,6 +22,7 @@ export const statusOfCode: Partial<Record<ErrorCode, number>> = {
   PRECONDITION_FAILED: 412,
   TOO_LARGE: 413,
   REQUEST_REUSED: 422,
+  DATA_CORRUPT: 500,
   NO_LEADER: 503,
   NOT_LEADER: 503,
   NO_QUORUM: 503,

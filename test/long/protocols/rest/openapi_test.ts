@@ -1,5 +1,7 @@
 /** The OpenAPI document matches the routes: every route is documented, and real responses match and cover the document. */
 import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { applyKeys } from "../../../../src/client/apply/apply.ts";
 import type { Client } from "../../../../src/mod.ts";
 import { systemClock } from "../../../../src/runtime/system_clock.ts";
@@ -47,6 +49,15 @@ test("a cluster below the floor level gives the documented statuses", () =>
   }));
 test("a minority gives the documented statuses", () =>
   inVirtualTime(withJoiner, ({ cluster }) => askWithoutMajority(api, cluster)));
+
+test("the error codes of the document are those of the manual", () =>
+  withSingleNode(async (single) => {
+    const manual = readFileSync(join(import.meta.dirname, "../../../../docs/reference/http.md"), "utf8");
+    const rows = manual.split("\n").filter((line) => /^\| [45]\d\d \|/.test(line));
+    const listed = new Set(rows.flatMap((row) => row.match(/(?<=`)[A-Z_]+(?=`)/g) ?? []));
+    const { error } = (await documentOf(single)).components.schemas.Error.properties;
+    expect(new Set(error.properties.code.enum)).toEqual(listed);
+  }));
 
 test("real responses match the OpenAPI document and cover everything in it", () => {
   expect(api.problems).toEqual([]);
