@@ -33,7 +33,7 @@ type Step = "write" | "verify" | "prune";
 
 const foreignBackupsText = "the target has backups of an earlier cluster with the same id: move them away";
 const earlierBackupsText =
-  "backups from before backup_to was set exceed the retention: to prune them, set backup_keep together with any daily and weekly retention";
+  "backups from before backup_to was set exceed the retention: to prune them, set backup_keep, backup_keep_daily and backup_keep_weekly in one command";
 
 /** The wait after the given number of consecutive failures. */
 export function backoffMs(failures: number): number {

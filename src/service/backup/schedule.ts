@@ -29,7 +29,7 @@ export const scheduleShape = z.object({
   since: z.number(),
   /** The cluster that set `to`. A restored copy must not write to the original's target until an operator says so. */
   clusterId: z.string(),
-  /** When the target was chosen without `backup_keep`. The retention of its earlier backups is unknown, so they stay. */
+  /** When the target was chosen without a whole retention. The retention of its earlier backups is unknown, so they stay. */
   keepsUpTo: z.object({ index: z.number(), at: z.number() }).nullable().default(null),
 });
 

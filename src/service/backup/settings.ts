@@ -119,9 +119,11 @@ function scheduleAfter(
   const base = to === "none" && current !== null ? current : { ...current, to, since, clusterId };
   const isSameTarget = current?.to === base.to && current.clusterId === base.clusterId;
   const keepsUpTo = isSameTarget ? current.keepsUpTo : { index: node.view(groupZero).appliedIndex, at: since };
+  // A default, or the value for another target, says nothing about the retention that the earlier backups need.
+  const retention = [others.backup_keep, others.backup_keep_daily, others.backup_keep_weekly];
   return scheduleShape.parse({
     ...base,
-    keepsUpTo: others.backup_keep === undefined ? keepsUpTo : null,
+    keepsUpTo: retention.includes(undefined) ? keepsUpTo : null,
     ...fieldsOf(others),
   });
 }

@@ -79,6 +79,8 @@ async function schedule({ world, newSession }: Scene, interval: string, keep: nu
     backup_recipients: "none",
     backup_interval: interval,
     backup_keep: keep,
+    backup_keep_daily: 0,
+    backup_keep_weekly: 0,
   });
   return { files: () => [...world.backupsAt("/backups").keys()], status: () => admin.backupStatus() };
 }
@@ -218,18 +220,20 @@ for (const [cause, leave] of [
   ["0.3.0 turned the schedule off", forgetSchedule],
   ["another target was used", useOtherTarget],
 ] as const) {
-  test(`after ${cause}, earlier backups stay until backup_keep is set`, () =>
+  test(`after ${cause}, earlier backups stay until the whole retention is set`, () =>
     inVirtualTime(oneNode, async (scene) => {
       const { admin } = scene.newSession().library;
       const { files, status } = await schedule(scene, "1s", 100);
       await scene.world.until(() => files().length > 26, 100_000);
       await leave(scene);
       const earlier = files();
-      await admin.changeSettings({ backup_to: "/backups", backup_interval: "1s" });
-      await scene.world.sleep(5000);
-      expect(earlier.filter((name) => !files().includes(name))).toEqual([]);
+      for (const settings of [{ backup_to: "/backups", backup_interval: "1s" }, { backup_keep: 2 }]) {
+        await admin.changeSettings(settings);
+        await scene.world.sleep(5000);
+        expect(earlier.filter((name) => !files().includes(name))).toEqual([]);
+      }
       expect((await status()).unpruned).toContain("backup_keep");
-      await admin.changeSettings({ backup_keep: 2 });
+      await admin.changeSettings({ backup_keep: 2, backup_keep_daily: 0, backup_keep_weekly: 0 });
       await scene.world.sleep(5000);
       expect([files().length <= 3, (await status()).unpruned]).toEqual([true, undefined]);
     }));
