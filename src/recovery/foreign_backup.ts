@@ -1,4 +1,4 @@
-/** Keeps a new backup from replacing that of another cluster, which may be the only copy of a lost store. */
+/** Keeps a new backup from replacing anything but a backup of the same cluster. Any other file may be the only copy of its data. */
 import { statSync } from "node:fs";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { orNull } from "../lib/system_errors.ts";
@@ -19,7 +19,7 @@ import { storeOf } from "./survivor.ts";
 type Origin = Pick<SavedSnapshot["facts"], "clusterId" | "lineage">;
 
 /**
- * Throws DATA_FOREIGN if `path` is a readable backup of another cluster than `saved`. The lineage decides, because an empty
+ * Throws DATA_FOREIGN unless `path` is missing, empty, or a backup of the cluster of `saved`. The lineage decides, because an empty
  * store derives the id of its predecessor, and a restore or a recovery gets a new id.
  *
  * An encrypted file does not show its cluster, so only an encrypted backup replaces it. An empty store has lost its
@@ -30,9 +30,12 @@ export function rejectForeignBackup(path: string, saved: Origin, isEncrypted: bo
   if (file === null) return;
   try {
     const head = file.read({ position: 0, length: Math.min(file.size, headBytesMax) });
-    if (!isEncrypted && binaryFormatOf(head) === "age")
+    if (head.length === 0) return; // as from mktemp
+    if (binaryFormatOf(head) === "age") {
+      if (isEncrypted) return;
       throw replaceError(path, "it is encrypted, but the new backup is not", "add --recipient, or rename the file");
-    const { clusterId, lineage = saved.lineage && storedLineage(file) } = metadataIn(head);
+    }
+    const { clusterId, lineage = saved.lineage && storedLineage(file) } = originIn(head, path);
     const isOwn =
       lineage === undefined || saved.lineage === undefined ? clusterId === saved.clusterId : lineage === saved.lineage;
     if (isOwn) return;
@@ -43,6 +46,16 @@ export function rejectForeignBackup(path: string, saved: Origin, isEncrypted: bo
     file.close();
   }
   throw replaceError(path, "it is a backup of another cluster", "remove or rename the file");
+}
+
+function originIn(head: Uint8Array, path: string): Origin {
+  try {
+    return metadataIn(head);
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    const hint = "choose another name, or remove the file";
+    throw new ProaError("DATA_FOREIGN", `Cannot replace ${path}: ${error.message}`, { hint, cause: error });
+  }
 }
 
 function replaceError(path: string, problem: string, remedy: string): ProaError {

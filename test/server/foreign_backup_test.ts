@@ -42,8 +42,6 @@ test(
     const before = contents();
     const targets = ["file", "old", "all --all"];
     for (const target of targets) await a.fails(save(target), 9, "it is a backup of another cluster");
-    writeFileSync(path("other"), "not a backup");
-    await a.ok(save("other"));
     await a.kill();
     await a.fails("proa backup save file --data data", 9, "remove or rename the file");
     expect(contents()).toEqual(before);
@@ -51,6 +49,25 @@ test(
     await a.ok(`proa backup restore file --data restored --id 1 --servers 1,${a.at}`);
     await a.embed("--data ~/restored --existing");
     for (const target of targets) await a.ok(save(target));
+  }),
+);
+
+test(
+  "a backup replaces an empty file, but no file that is not a backup",
+  withEmbeddedHosts(async (a) => {
+    await a.embed(staticFlags(a));
+    mkdirSync(join(a.home, "all"));
+    for (const [target, file] of [
+      ["identity.txt", "identity.txt"],
+      ["all --all", "all/default.snapshot"],
+    ]) {
+      const save = `proa backup save ${target} -e ${a.service}`;
+      writeFileSync(join(a.home, file), "the only copy of a key");
+      await a.fails(save, 9, "it is not a proa backup");
+      expect(readFileSync(join(a.home, file), "utf8")).toBe("the only copy of a key");
+      writeFileSync(join(a.home, file), "");
+      await a.ok(save);
+    }
   }),
 );
 
