@@ -56,6 +56,11 @@ export function asksForJson(argv: readonly string[]): boolean | undefined {
   return format === "table" ? false : format === "json" || format === "jsonl" || undefined;
 }
 
+/** Whether `argv` is a valid command without any text that may be a secret. Any word of an invalid line may be a secret. */
+export function isPublicLine(argv: readonly string[], table: readonly Command[]): boolean {
+  return unlessFailed(() => parseCommandLine(argv, table))?.kind === "run" && mayRepeat(readLine(argv, table));
+}
+
 /** The words that name what `words` mean: `kv get` for `get`, and `backup` for the alias `snapshot`. */
 export function fullPath(words: readonly string[], table: readonly Command[]): readonly string[] {
   const { path, operands } = readLine(["--", ...words], table);
@@ -69,7 +74,7 @@ function maySuggest(invocation: Invocation, line: readonly string[]): boolean {
   return !Array.isArray(program) || program.length === 0 || line.includes("--");
 }
 
-/** The arguments and options whose text a hint may repeat. Any other text may be a secret, or a misplaced one. */
+/** The arguments and options whose text a hint or a saved history may repeat. Any other text may be a secret, or a misplaced one. */
 const publicArguments = new Set(["key", "prefix", "revision"]);
 const publicOptions = new Set(["prefix", "rev", "from", "at", "endpoints", "space", "output"]);
 

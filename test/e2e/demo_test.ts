@@ -299,7 +299,7 @@ test.skipIf(missing(["script"]) !== null)(
       await terminal.type("gre\t", "eting");
       await terminal.type("\r", "hello", "proa> ");
       const history = join(demo.directory, "history");
-      expect(readFileSync(history, "utf8")).toBe("kv put greeting hello\nkv get greeting \n");
+      expect(readFileSync(history, "utf8")).toBe("kv get greeting \n");
       expect(statSync(history).mode & 0o777).toBe(0o600);
       await terminal.type("put 'two words' quoted\r", "ok rev=3", "proa> ");
       for (const start of ["tw", "'two w", '"two']) {

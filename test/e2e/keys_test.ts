@@ -414,3 +414,12 @@ test.skipIf(noTerminal !== null)(`proa shell runs commands from a terminal or a 
     expect(await sh("proa ls")).toBe("a\n");
   }),
 );
+
+test.skipIf(noTerminal !== null)(`proa shell saves no line that may hold a secret${leftOut(noTerminal)}`, () =>
+  onNode(async ({ sh }) => {
+    const lines = ["put a secret", "get a", "user add bob:secret", "usr add bob:secret", "get a --user 'b c:secret'"];
+    const typed = `printf '%s\\n' ${lines.map((line) => `"${line}"`).join(" ")} quit`;
+    await sh(`${typed} | XDG_STATE_HOME=$PWD/state script -qec 'proa shell' /dev/null`);
+    expect(await sh("cat state/proa/shell_history")).toBe("get a\n");
+  }),
+);

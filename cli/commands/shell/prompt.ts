@@ -15,6 +15,7 @@ import { replaceFile } from "../../../src/lib/files/atomic_file.ts";
 import { unlessFailed } from "../../../src/lib/errors.ts";
 import { splitLine, splitWords } from "../../input/shell_words.ts";
 import type { Command } from "../../parser/command.ts";
+import { isPublicLine } from "../../parser/command_line.ts";
 
 export interface PromptOptions {
   /** The available commands. */
@@ -64,6 +65,8 @@ export class Prompt {
   private promptedAt = 0;
   /** Newest first. */
   private history: string[];
+  /** Whether a line is free of secrets. Each new line saves the whole history, which is too long to parse again. */
+  private readonly publicLines = new Map<string, boolean>();
   /** Lines that were entered but have not run yet. */
   private readonly pendingLines: InputLine[] = [];
   /** The text typed so far on the next line. */
@@ -150,12 +153,17 @@ export class Prompt {
       });
       lines.on("history", (lines: string[]) => {
         this.history = [...lines];
-        const saved = lines.filter((line) => !/^\s|--user[ =]+\S+:|--token/.test(line)); // no credentials on disk
+        const saved = lines.filter((line) => this.maySave(line));
         if (this.options.historyFile !== null) saveHistory(this.options.historyFile, saved.reverse());
       });
       lines.prompt();
       lines.write(this.partialLine);
     });
+  }
+
+  private maySave(line: string): boolean {
+    const isPublic = (): boolean => isPublicLine(unlessFailed(() => wordsOf(line, {})) ?? [], this.options.commands);
+    return !/^\s/.test(line) && this.publicLines.getOrInsertComputed(line, isPublic);
   }
 
   private wordsOf(line: string): readonly string[] {
