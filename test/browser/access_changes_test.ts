@@ -121,7 +121,7 @@ async function revokesAfterConfirmation(page: Page, { admin }: Client): Promise<
 async function namesHoldersOfOldCa(page: Page, host: LocalHost): Promise<void> {
   const onLaptop = `XDG_CONFIG_HOME=${host.home}/holder proa`;
   await host.ok(`proa context export --for '<b>bob</b>' | ${onLaptop} context import - && ${onLaptop} whoami`);
-  await host.ok("proa cert rotate --yes");
+  await host.ok("proa cert rotate --overlap 1h --yes");
   const row = page.locator("[data-certificate]", { hasText: /^<b>bob<\/b>/ });
   await row.getByText("holds old CA").waitFor();
   expect(await textsOf(row)).toEqual([expect.stringMatching(/ automatic \S+ \(old CA\)/)]);

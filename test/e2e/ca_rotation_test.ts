@@ -85,7 +85,7 @@ test(
     expect(exposed.stderr).toMatch(/join tokens have ended.*node 2 left during the rotation/s);
     expect(exposed.stderr).toContain("replace the new CA too: proa cert rotate --replace ");
     expect(exposed.status).toBe(7);
-    await a.ok("proa cert rotate");
+    await a.ok("proa cert rotate --overlap 0");
     await c.embed(`${joining} ${(await a.admin.createJoinToken()).token} --learner`, "context saved");
     expect((await c.connect().get("counter")).text).toBe(String(written));
   }),

@@ -137,12 +137,13 @@ test(
     await imported.ok(`proa context add other -e https://${a.service} --cert ${directory}/client.crt`);
 
     // The command renews its own certificate before it names the holders of the old CA.
-    expect(await imported.ok("proa cert rotate --yes 2>&1")).not.toContain(" of ada on ");
+    expect(await imported.ok("proa cert rotate --overlap 1h --yes 2>&1")).not.toContain(" of ada on ");
     await imported.ok("proa context import ada.json --replace && proa get k --context signed");
     expect(textOf(imported, `${directory}/client.crt`)).not.toBe(textOf(imported, "own/ada.crt"));
     expect(filesOf(imported)).not.toContain("contexts/prod+2");
     await added.ok("proa get k");
-    await oldCaEnds(a);
+    expect((await a.admin.ca()).held_by).toEqual([]);
+    await a.rotate();
     await imported.ok("proa context import root.json --replace && proa get k --context signed");
 
     await added.ok("proa get k");

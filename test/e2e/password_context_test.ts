@@ -1,9 +1,6 @@
 /** A context with only a password, which a rotation of the CA does not wait for. */
 import { expect, test } from "bun:test";
-import { leftOut, missing } from "../helpers/tools.ts";
-import { until } from "../helpers/until.ts";
 import { withEmbeddedHosts } from "./embedded_host.ts";
-import { Terminal } from "./local_demo.ts";
 
 test(
   "root exports a context without a certificate, and the hint after a rotation keeps it so",
@@ -36,21 +33,19 @@ test(
   }),
 );
 
-const noTerminal = missing(["script"]);
-
-test.skipIf(noTerminal !== null)(
-  `the question before a rotation warns of clients with a password${leftOut(noTerminal)}`,
-  withEmbeddedHosts(async (a) => {
-    const question = async (): Promise<string> => {
-      const terminal = new Terminal({ environment: a.options.env }, "cert rotate");
-      await until("the question", () => terminal.output.includes("[y/N]"));
-      await terminal.type("n\r");
-      expect(await terminal.ended).toBe(2);
-      return terminal.output;
-    };
+test(
+  "a rotation requires an overlap if a user has a password, and a context with that password follows the CA",
+  withEmbeddedHosts(async (a, laptop) => {
     await a.init();
-    expect(await question()).not.toContain("only a password");
     await a.admin.addUser({ name: "ada", password: "secret" });
-    expect(await question()).toContain("The user ada has a password. A client with only a password is not waited for");
+    await a.ok("proa context export ada.json --for ada --no-certificate");
+    await laptop.ok(`proa context import ${a.home}/ada.json`);
+    const { status, stderr } = await a.run("proa cert rotate");
+    expect([status, stderr]).toEqual([2, expect.stringContaining("the password of ada")]);
+
+    await a.ok(/proa cert rotate .*/.exec(stderr)?.[0] ?? "false");
+    await laptop.ok("PROA_PASSWORD=secret proa whoami");
+    await a.ok("proa cert rotate --overlap 0");
+    expect(await laptop.ok("PROA_PASSWORD=secret proa whoami")).toContain("this is ada");
   }),
 );

@@ -378,6 +378,7 @@ test("the key that has started an overlap can only shorten it", () =>
 async function checkStarter(scene: Scene, terms: object): Promise<void> {
   const [starter, forger] = [scene.forge(), scene.forge()].map((pair) => scene.clientOf(pair).on(scene.other).admin);
   await scene.issue(); // holds up the old CA
+  await scene.admin.changeUser("root", { password: null }); // a password requires an overlap
   const { previous } = await scene.rotate(terms, starter);
   await scene.cluster.sleep(1000);
   expect((await scene.rotate(terms, starter)).previous).toEqual(previous);

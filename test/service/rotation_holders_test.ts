@@ -4,6 +4,7 @@ import { initializeCluster } from "../../src/server/managed/initialize.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { storeChange } from "../../src/service/access/certificate_records.ts";
 import { listCertificates } from "../../src/service/access/certificates.ts";
+import { changeRules, digestOfPassword } from "../../src/service/access/users.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { adoptionChanges, mayLeaveOut } from "../../src/service/join/ca_adoption.ts";
 import { finishRotation, readCa, rotateCa } from "../../src/service/join/ca_rotation.ts";
@@ -133,6 +134,16 @@ test("a request without an overlap ends an overlap that no listed client needs",
     await rotate({ overlap_ms: 2 * dayMs });
     await rotate();
     expect(await hasEndedAfter(0)).toBe(true);
+  }));
+
+test("a request without an overlap neither starts a rotation nor ends an overlap if a user has a password", () =>
+  withRotation(async ({ call, node, rotate, hasEndedAfter }) => {
+    await changeRules(call, [{ kind: "setPassword", name: "root", secret: await digestOfPassword("secret") }]);
+    await expect(rotate()).rejects.toThrow("cannot wait for clients that use the password of root");
+    expect(rotationIn(node.records)).toBeNull();
+    await rotate({ overlap_ms: 2 * dayMs });
+    await rotate();
+    expect([await hasEndedAfter(dayMs), await hasEndedAfter(dayMs + 1)]).toEqual([false, true]);
   }));
 
 test("a request that only adds force leaves a deadline unchanged", () =>

@@ -149,7 +149,7 @@ const rotate = command({
   summary: "Replace the CA of a running cluster that was created with --init",
   description:
     "All nodes get new keys and certificates while they serve, and each client renews its certificate when it next connects. " +
-    "The old CA ends by itself once each listed certificate has been renewed, revoked or has expired. Join tokens and access tokens end at the start, and passwords stay valid. Unlisted clients need the new ca.crt. " +
+    "The old CA ends by itself once each listed certificate has been renewed, revoked or has expired. Join tokens and access tokens end at the start, and passwords stay valid. Unlisted clients need the new ca.crt, so --overlap is required if a user has a password. " +
     "The command names the clients that hold up the end, or waits for the end if there are none. During a rotation, it continues that rotation, and only --overlap changes a deadline. " +
     "After a rotation, it changes nothing and exits with 6, unless a member has left, the cluster was restored, or --replace names the CA. --timeout defaults to 1m.",
   options: {

@@ -6,7 +6,7 @@ import { adminOf } from "../../client/admin.ts";
 import { clientOf } from "../../client/client.ts";
 import { confirmAtTerminal, isInteractive } from "../../input/confirmation.ts";
 import type { RequestOf } from "../index.ts";
-import { rotationNeedsUpgradeError } from "../../../src/api/rotation_level.ts";
+import { rotationNeedsOverlapError, rotationNeedsUpgradeError } from "../../../src/api/rotation_level.ts";
 import { durationText } from "../../../src/lib/time/duration.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
@@ -47,17 +47,15 @@ export async function rotate(request: RequestOf<"cert rotate">, context: Context
   const { transport, servers, level } = await adminOf(context).status();
   rememberHosts([{ servers }], context);
   const isGuarded = (level?.agreed ?? 0) >= featureLevels.renewal;
-  if (overlapMs === undefined && before.previous === null && kind !== "ended" && !isGuarded)
-    await rejectLockout(before, terms, context);
   const { enabled: hasUsers } = await adminOf(context).auth();
+  if (overlapMs === undefined && before.previous === null && kind !== "ended") {
+    if (hasUsers) await rejectPasswordLockout(terms, context);
+    if (!isGuarded) await rejectLockout(before, terms, context);
+  }
   const tokensEnd = !hasUsers || (isGuarded && before.previous !== null) ? null : isGuarded ? "atStart" : "withCa";
   const { spaces } = await adminOf(context).spaces();
   const features: ClusterFeatures = { tokensEnd, hasClusterKey: transport.key !== null };
-  await confirmAtTerminal({ yes }, output, async () => {
-    const question = questionOf(kind, before, terms, features);
-    const isStart = question !== null && before.previous === null;
-    return isStart && hasUsers ? (await passwordWarning(terms, context)) + question : question;
-  });
+  await confirmAtTerminal({ yes }, output, async () => questionOf(kind, before, terms, features));
 
   const status = await requestAndWait(requestFor(terms, isGuarded), { before, terms, features }, context);
   for (const id of status.waiting_for)
@@ -90,14 +88,11 @@ async function rejectLockout({ ca }: CaStatus, { replace, force }: Terms, contex
   if (users.length > 0) throw rotationNeedsUpgradeError(replace, users, force);
 }
 
-/** The cluster does not know which clients sign in with a password. Empty if no user has one. */
-async function passwordWarning({ overlapMs }: Terms, context: Context): Promise<string> {
+/** The cluster refuses too, but only after the question. Compatibility (0.7.0): its nodes do not refuse. */
+async function rejectPasswordLockout({ replace, force }: Terms, context: Context): Promise<void> {
   const { users } = await adminOf(context).users();
-  const [first, ...others] = users.filter(({ password }) => password);
-  if (first === undefined) return "";
-  const subject = others.length === 0 ? `The user ${first.name} has` : `${others.length + 1} users have`;
-  const remedy = overlapMs === undefined ? "; --overlap gives such clients time to connect" : "";
-  return `${subject} a password. A client with only a password is not waited for, and is locked out unless it gets the new CA before the old CA ends${remedy}. `;
+  const names = users.filter(({ password }) => password).map(({ name }) => name);
+  if (names.length > 0) throw rotationNeedsOverlapError(replace, names, force);
 }
 
 /** Null if the command takes nothing from any client that the rotation in progress would have left it. */

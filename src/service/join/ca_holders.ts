@@ -26,6 +26,12 @@ export function holdersOf(context: ServiceContext, ca: string): readonly Holder[
     .flatMap((certificate) => holdersOfKey(certificate, ca, state));
 }
 
+/** The users whose clients need no certificate, and so may depend on a CA without being listed. */
+export function passwordUsersOf({ access: { rules } }: ServiceContext): readonly string[] {
+  if (!rules.enabled) return [];
+  return [...rules.users.values()].filter(({ digest }) => digest.length > 0).map(({ name }) => name);
+}
+
 /** Whether any listed certificate is in a context that renews it. */
 export function hasRenewingClients(records: Records): boolean {
   return unrevokedIn(records).some(({ machines = [] }) => machines.length > 0);

@@ -34,8 +34,8 @@ import type { ServiceContext } from "../context.ts";
 import { isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt, holdAdoption } from "./ca_adoption.ts";
 import { lifetimeJson, newestSerialOf } from "../access/certificate_json.ts";
 import { isRenewable } from "../access/certificate_records.ts";
-import { hasRenewingClients, type Holder, holdersOf } from "./ca_holders.ts";
-import { rotationNeedsUpgradeError } from "../../api/rotation_level.ts";
+import { hasRenewingClients, type Holder, holdersOf, passwordUsersOf } from "./ca_holders.ts";
+import { rotationNeedsOverlapError, rotationNeedsUpgradeError } from "../../api/rotation_level.ts";
 import { isoText } from "../../lib/time/moment.ts";
 import { hasCertificate } from "./adoption_records.ts";
 
@@ -95,18 +95,20 @@ async function startRotation(
 
 /**
  * A request with an overlap replaces the terms of a rotation in progress. Without one, it adds `force`, or else ends an overlap
- * that no listed client needs.
+ * that no client can need.
  */
 function requestedRotation(context: ServiceContext, request: Json<"caRotation">): Rotation {
   const { node, platform } = context;
   const { replace, overlap_ms: overlapMs, force = false } = request;
   if (overlapMs !== undefined) return { endsAt: platform.wallTime() + overlapMs, isForced: force };
   const current = rotationIn(node.records);
+  const passwordUsers = passwordUsersOf(context);
   if (current !== null) {
     if (force) return { ...current, isForced: true };
-    if (current.endsAt === null || holdersOfOldCa(context).length > 0) return current;
+    if (current.endsAt === null || passwordUsers.length > 0 || holdersOfOldCa(context).length > 0) return current;
     return { ...current, endsAt: Math.min(current.endsAt, releaseTimeOf(context)) };
   }
+  if (passwordUsers.length > 0) throw rotationNeedsOverlapError(replace, passwordUsers, force);
   if (node.view(groupZero).level >= featureLevels.renewal) return { endsAt: null, isForced: force };
   // Compatibility (0.7.0): its leader knows only a deadline.
   const users = holdersOfOldCa(context).map(({ certificate }) => certificate.name ?? "");
