@@ -52,7 +52,7 @@ test("a read by time reaches a deployment whose times are compacted", () =>
     expect((await rejection(client.watch({ prefix: "app/" }, { from: first.revision }).next())).code).toBe("COMPACTED");
   }));
 
-test("etcd's API fails below the compacted revision, and its defragmentation erases the deployments on every member", () =>
+test("etcd's API fails below the compacted revision, and its defragmentation keeps the deployments", () =>
   withEtcdCluster(async (etcd, { client, cluster }) => {
     await client.apply("", { host: "db1" }, { allowAnyPrefix: true });
     const [{ revision }] = await client.deployments("");
@@ -65,6 +65,8 @@ test("etcd's API fails below the compacted revision, and its defragmentation era
     await expect(txn(etcd, { then: [opGet("host", "", { revision })] })).rejects.toThrow(compacted);
     await expect(etcd.invoke("Maintenance/HashKV", { revision })).rejects.toThrow(compacted);
     await etcd.invoke("Maintenance/Defragment", {});
+    expect(await client.rollback("", { dryRun: true, failOnHotfix: false })).toMatchObject({ changed: ["host"] });
+    await client.admin.erase();
     await until(() => cluster.nodes.every(({ node }) => node.view(0).keptBytes === 0));
     expect(await client.deployments("")).toEqual([]);
   }));

@@ -5,7 +5,7 @@
 import { requestOf } from "../../api/build_request.ts";
 import type { Json } from "../../api/types.ts";
 import { written } from "../../lib/bytes/byte_writer.ts";
-import { nullIfFailed, ProaError } from "../../lib/errors.ts";
+import { nullIfFailed } from "../../lib/errors.ts";
 import { within } from "../../lib/async/sleep.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { memberIds } from "../../api/cluster_view.ts";
@@ -121,17 +121,14 @@ const eraseHere = operation<string, TaskResult>({
 
 /**
  * Erases on this node, for etcd's Defragment. That call needs no quorum and has always succeeded, so the erasure continues
- * in the background after half of the remaining time, and only logs a failure.
+ * in the background after half of the remaining time, and only logs a failure. It is routine maintenance, so the kept
+ * deployments stay.
  */
 export async function eraseIfPossible(call: Call): Promise<void> {
   const { node, group, clock } = call.context;
   if (!node.hosts(group)) return;
   const deadline = clock.now() + remainingMs(call) / 2;
   await awaitApplied({ ...call, deadline: Math.min(deadline, clock.now() + inactiveTimeoutMs) }).catch(nullIfFailed);
-  await eraseKeptRecords({ ...call, deadline }).catch((error: unknown) => {
-    if (!(error instanceof ProaError)) throw error;
-    call.context.logger.log("error", "deleted data not erased", { reason: error.message });
-  });
   await eraseOn({ ...call, deadline }, [node.id], newTaskId(call));
 }
 
