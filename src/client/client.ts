@@ -426,7 +426,7 @@ export class Client {
 
   /**
    * Puts a key on a lease that is renewed, and puts the key again whenever it is lost. Needs read and write permission.
-   * See {@link Registration}.
+   * Rejects with PRECONDITION_FAILED if the key is stored without a lease. See {@link Registration}.
    */
   async register(key: Bytes, value: Bytes, options: RegisterOptions = {}): Promise<Registration> {
     this.checkOptions("register", options);

@@ -181,6 +181,13 @@ test("the newest registration has the key, and the older one takes it back when 
     expect((await client.get("k"))?.text).toBe("theirs");
   }));
 
+test("a registration refuses a key that is stored without a lease", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.put("k", "permanent");
+    expect(await rejection(client.register("k", "v"))).toMatchObject({ code: "PRECONDITION_FAILED", applied: "no" });
+    expect([(await client.get("k"))?.text, await remains(client)]).toEqual(["permanent", { keys: 1, leases: 0 }]);
+  }));
+
 test("a registered key returns after an outage that is longer than its TTL", () =>
   inVirtualTime({ heartbeatMs: 300 }, async ({ client, cluster, world }) => {
     const changes: (string | null)[] = [];

@@ -5,6 +5,7 @@ import { anySignal } from "../../lib/async/signals.ts";
 import { pause } from "../../lib/async/sleep.ts";
 import type { CallOptions } from "../calls.ts";
 import { bytesOf, type Bytes, type KeyValue } from "../keys/key_value.ts";
+import { NotAppliedError } from "../outcomes.ts";
 import {
   ignoreOutage,
   isPassing,
@@ -46,13 +47,29 @@ export async function register(
   let session: LeaseSession | null = null;
   try {
     session = await grant(limit.call);
-    await sessions.client.put(key, value, session.pin.add({ ...limit.call, lease: session.lease.id }));
+    for (let stored: KeyValue | null = null; ;) {
+      const put = session.pin.add({ ...limit.call, ...conditionOn(stored), lease: session.lease.id });
+      if ((await sessions.client.put(key, value, put)).ok) break;
+      stored = await sessions.client.get(key, session.pin.add({ ...limit.call, consistency: "linearizable" }));
+      if (stored?.lease === 0) throw permanentKeyError(key);
+    }
     if (sessions.closing.aborted) session.check();
     return new Registration({ key, value, grant, onChange }, session, sessions);
   } catch (error) {
     await session?.abandon();
     throw limit.reasonFor(error, `register ${displayKey(key)}`);
   }
+}
+
+function conditionOn(item: KeyValue | null): { readonly ifAbsent: true } | { readonly ifRevision: number } {
+  return item === null ? { ifAbsent: true } : { ifRevision: item.modRevision };
+}
+
+function permanentKeyError(key: Uint8Array): NotAppliedError {
+  const problem = "the key is stored without a lease, and the end of the registration would delete it";
+  return new NotAppliedError("PRECONDITION_FAILED", `Cannot register ${displayKey(key)}: ${problem}`, {
+    hint: "register another key, or delete this key first",
+  });
 }
 
 /**
@@ -135,8 +152,7 @@ export class Registration {
       return this.report(session.errorOf({ problem: "another client has taken the key", reason: "key_taken" }));
     } else if (this.failure === null) this.report(session.errorOf(await session.lossOfKey(item)));
     // The condition lets only one of several clients that stand by take the key.
-    const condition = item === null ? { ifAbsent: true as const } : { ifRevision: item.modRevision };
-    const options = session.pin.add({ ...condition, lease: session.lease.id, signal: session.ended });
+    const options = session.pin.add({ ...conditionOn(item), lease: session.lease.id, signal: session.ended });
     this.candidate = session;
     if ((await this.sessions.client.put(key, value, options)).ok) this.writer = session;
   }

@@ -25,7 +25,8 @@ import type { TurnRouter } from "./turn_poll.ts";
 import { LeaseValidity } from "./validity.ts";
 
 /** The client methods that a session uses. */
-export interface SessionClient extends OperationRunner, Pick<KeyStore, "checkOptions" | "put" | "scan" | "watch"> {
+export interface SessionClient
+  extends OperationRunner, Pick<KeyStore, "checkOptions" | "get" | "put" | "scan" | "watch"> {
   range(selection: Selection, options: RangeOptions): Promise<RangePage>;
 }
 

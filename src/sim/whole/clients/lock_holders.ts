@@ -204,7 +204,15 @@ export async function keepRegistered(draw: Draws, holdMs: number): Promise<void>
   const value = textOf(valueBytes(own));
   let reported: ProaError | null = null;
   const onChange = (error: ProaError | null): void => void (reported = error);
-  const registration = await library.register(key, value, { ttlMs: random.integer(1000, 2000), onChange });
+  const options = { ttlMs: random.integer(1000, 2000), onChange };
+  const { position } = reference;
+  const registration = await library.register(key, value, options).catch((error: unknown) => {
+    if (!(error instanceof ProaError) || error.code !== "PRECONDITION_FAILED") throw error;
+    const wasDetached = reference.states.slice(position).some(({ keys }) => keys.get(key)?.lease === 0);
+    check(wasDetached || reference !== session.reference, "U6", () => `${session.name} was refused ${key}`);
+    return null;
+  });
+  if (registration === null) return void (await library.txn({ if: [{ key, lease: 0 }], then: [{ delete: key }] }));
   const found = () => reference.store.keys.get(key);
   const isRejected = (): boolean => registration.error !== null && registration.error.code !== "LEASE_LOST";
   for (let rounds = random.integer(0, 3); rounds > 0; rounds--) {
