@@ -4,6 +4,9 @@
  *
  * The verdict is the one that the write would get in the log. The leader sees only the applied state, so a write waits for the
  * earlier writes that could change its verdict, and for the entries of earlier leaders. No other write waits.
+ *
+ * As an exception, a lease for a key without a record does not wait for a put by hand that creates the key. No deployment has
+ * that key, and every heartbeat under a deployed prefix would otherwise wait.
  */
 import { Rights } from "../auth/rights.ts";
 import { decode } from "../lib/bytes/codec.ts";
@@ -27,6 +30,7 @@ import {
   CommandCursor,
   decodeOnce,
   decodeTxn,
+  deploymentOperation,
   keyBytes,
   keyText,
   readOnce,
@@ -55,6 +59,8 @@ interface Retyping {
   readonly folders: ReadonlySet<string>;
   /** False if it only has contested puts. Otherwise it may be the first deployment of a prefix. */
   readonly changesRecords: boolean;
+  /** The prefixes that it may deploy. */
+  readonly prefixes: readonly string[];
 }
 
 /** Looks at one put. `isDeleted` tells the keys that its branch deletes. */
@@ -83,12 +89,20 @@ export class TypeGuard {
     if (index === null) return null;
     const contested = index.isEmpty ? null : contestedKeys(body, index, this.inFlight);
     const isSuspect = contested !== null || this.dependsOnUnapplied(request, index);
-    let types = areSingleKeyCommands(body) ? null : typesSetBy(body, !index.isEmpty || this.inFlight.size > 0);
+    const records = areSingleKeyCommands(body) ? null : recordsSetBy(body, !index.isEmpty || this.inFlight.size > 0);
+    let types = records?.types ?? null;
     if (!isSuspect && types === null) return null;
     const check = isSuspect ? this.checkOf(request) : null;
     const changesRecords = types !== null;
     for (const key of contested ?? []) (types ??= new Map<string, ValueType[]>()).getOrInsert(key, []);
-    const retyping = types && { group, types, changesRecords, folders: new Set(types.keys().flatMap(keysAbove)) };
+    const prefixes = records?.prefixes ?? [];
+    const retyping = types && {
+      group,
+      types,
+      changesRecords,
+      prefixes,
+      folders: new Set(types.keys().flatMap(keysAbove)),
+    };
     if (retyping !== null) this.inFlight.add(retyping);
     const end: TypedWrite["end"] = (outcome, done) => {
       if (retyping !== null) this.inFlight.delete(retyping);
@@ -154,10 +168,11 @@ function handPutOf(put: CommandCursor): HandPut {
   return { key: put.keyText(), value: put.valueView(), hasLease: put.lease > 0 || put.ttlMs > 0 };
 }
 
-function mayRefuse({ types, folders }: Retyping, { key, value, hasLease }: HandPut): boolean {
+function mayRefuse({ types, folders, prefixes }: Retyping, { key, value, hasLease }: HandPut): boolean {
   const own = types.get(key);
   if (own?.some((type) => !fitsType(type, value)) === true) return true;
-  return hasLease ? own !== undefined : folders.has(key) || keysAbove(key).some((folder) => types.has(folder));
+  if (hasLease) return own !== undefined || prefixes.some((prefix) => key.startsWith(prefix));
+  return folders.has(key) || keysAbove(key).some((folder) => types.has(folder));
 }
 
 /** The records of `index`, with other values. */
@@ -245,14 +260,21 @@ function deletesOf(branch: Uint8Array): (key: string) => boolean {
 }
 
 /** Null if the commands change no type. The delete of a range sets none, but it clears types if there are any. */
-function typesSetBy(commands: Uint8Array, hasTypes: boolean): Map<string, ValueType[]> | null {
+function recordsSetBy(
+  commands: Uint8Array,
+  hasTypes: boolean,
+): { readonly types: Map<string, ValueType[]>; readonly prefixes: readonly string[] } | null {
+  const prefixes: string[] = [];
   let types: Map<string, ValueType[]> | null = null;
   const visit = (command: CommandCursor): boolean => {
     if (command.kind === "txn") {
       const txn = decodeTxn(command.body());
       for (const branch of [txn.then, txn.else]) someCommand(branch, visit);
-    } else if ((command.kind === "deleteRange" && hasTypes) || command.kind === "deployment") types ??= new Map();
-    else if (command.kind === "types") {
+    } else if (command.kind === "deleteRange" && hasTypes) types ??= new Map();
+    else if (command.kind === "deployment") {
+      types ??= new Map();
+      prefixes.push(keyText(decode(deploymentOperation, command.body()).prefix));
+    } else if (command.kind === "types") {
       types ??= new Map();
       for (const { key, type } of decode(typeChanges, command.body()))
         if (type !== null) types.getOrInsert(keyText(key), []).push(type.type);
@@ -260,5 +282,5 @@ function typesSetBy(commands: Uint8Array, hasTypes: boolean): Map<string, ValueT
     return false;
   };
   someCommand(commands, visit);
-  return types;
+  return types && { types, prefixes };
 }

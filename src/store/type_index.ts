@@ -10,12 +10,15 @@ export class TypeIndex implements RecordedKeys {
   constructor(private readonly state: Pick<StoreState, "keys" | "sessions">) {}
 
   get isEmpty(): boolean {
-    return this.state.keys.types.size === 0;
+    const { types, past } = this.state.keys;
+    return types.size === 0 && past.isEmpty;
   }
 
-  /** False for most puts whose key has no record, and is neither above nor below a key with one. */
-  mayConcern(put: CommandCursor): boolean {
-    return this.state.keys.types.mayConcern(put.commands, put.keyStart, put.keyEnd);
+  /** False for most puts whose key has no record, is neither above nor below a key with one, and gets no lease in a deployed prefix. */
+  mayConcern({ commands, keyStart, keyEnd, lease, ttlMs }: CommandCursor): boolean {
+    const { types, past } = this.state.keys;
+    if (types.mayConcern(commands, keyStart, keyEnd)) return true;
+    return (lease > 0 || ttlMs > 0) && past.covers(commands, keyStart, keyEnd);
   }
 
   /** False for a retry, which changes nothing. */

@@ -159,6 +159,7 @@ test("an apply rejects an object that deletes more than half of the keys and mor
 
 test("an apply with the revision of its plan reports each kind of change since, and needs the history", () =>
   withSingleNode(async ({ client }) => {
+    await client.admin.changeSettings({ history_deployments: 0 });
     const { revision } = await client.prefix("app/").apply({ gone: "1", put: "1", taken: "1" });
     await client.delete("app/gone");
     await client.put("app/put", "1");
@@ -172,7 +173,6 @@ test("an apply with the revision of its plan reports each kind of change since, 
     const codeAt = async (ifRevision: number) =>
       (await rejection(client.apply("app/", { a: "" }, { ifRevision }))).code;
     expect(await codeAt(8)).toBe("FUTURE_REVISION");
-    await client.admin.changeSettings({ history_deployments: 0 });
     await client.admin.compact(7);
     expect(await codeAt(revision)).toBe("COMPACTED");
     expect(await client.apply("app/", { put: "2" }, { ifRevision: 7 })).toMatchObject({ ok: true, revision: 8 });

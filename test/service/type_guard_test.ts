@@ -89,6 +89,21 @@ test("a recorded key takes no lease while it exists without one", () =>
     for (const key of ["app/name", "app/name", "app/no", "app/other"]) await client.put(key, "y", { ttlMs: 9000 });
   }));
 
+test("an untyped key of a deployed prefix takes no lease, from the proposal of its apply on", () =>
+  inVirtualTime({ writeMs: 20 }, async ({ client, leader, world }) => {
+    using other = connect({ endpoints: [leader.endpoint] });
+    await other.put("outside", "x");
+    const lease = (key: string) => outcomeOf(other.put(key, "debug", { ttlMs: 9000 }));
+    const lastIndex = (): number => leader.node.inspect(0).log.lastIndex;
+    const [before, applied] = [lastIndex(), client.prefix("app/").apply({ LEVEL: "info" })];
+    while (lastIndex() === before) await world.sleep(0.5);
+    expect(await lease("app/LEVEL")).toBe("wrong_type");
+    await applied;
+    await client.put("app/LEVEL", "hotfix");
+    expect(await lease("app/LEVEL")).toBe("wrong_type");
+    for (const key of ["app/alive", "app/alive", "outside"]) expect(await lease(key)).toBe("ok");
+  }));
+
 test("a type outlasts the delete of its key, but neither the delete of the prefix nor an apply of another type", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     await client.apply("app/", { a: 1, b: 1 });

@@ -23,7 +23,7 @@ export class ImportTypes {
       const range = { start, end: prefixEnd(start) };
       const read = await readTypes(client, range, { revision: null }).catch(nullIfForbidden);
       if (read === null) continue;
-      const deployed = read.types?.size ? await readDeployments(client, range) : [];
+      const deployed = await readDeployments(client, range);
       const prefixes = deployed.map((one) => keyText(one.prefix));
       return new ImportTypes(client, read.types ?? new Map(), prefixes);
     }
@@ -33,7 +33,7 @@ export class ImportTypes {
   private constructor(
     private readonly client: Client,
     private readonly records: ReadonlyMap<string, KeyType>,
-    prefixes: readonly string[],
+    private readonly prefixes: readonly string[],
   ) {
     const { below, values } = this;
     for (const key of records.keys()) for (const folder of keysAbove(key)) below.getOrInsert(folder, []).push(key);
@@ -54,7 +54,7 @@ export class ImportTypes {
   /** Throws the error that the leader would give. The import deletes `deleted` before it writes a key above or below one. */
   async check(pairs: readonly Pair[], deleted: readonly { readonly key: Uint8Array }[] = []): Promise<void> {
     const { values, keys } = this;
-    if (this.records.size === 0) return;
+    if (this.records.size + this.prefixes.length === 0) return;
     for (const { key } of deleted) values.set(keyText(key), null);
     for (const { command, line } of pairs.filter((pair) => !isSkipped(pair))) {
       const put = { key: keyText(command.key), value: command.value, hasLease: (command.ttlMs ?? 0) > 0 };
@@ -66,7 +66,7 @@ export class ImportTypes {
         const stored = await this.client.get(keyBytes(misfit.other)).catch(nullIfForbidden);
         values.set(misfit.other, stored?.lease === 0 ? stored.value : null);
       }
-      const isRelated = this.records.has(put.key) || this.below.has(put.key);
+      const isRelated = this.records.has(put.key) || this.below.has(put.key) || values.has(put.key);
       if (isRelated && command.ifRevision === null) values.set(put.key, put.hasLease ? null : put.value);
     }
   }

@@ -35,7 +35,11 @@ export const anyValue = Uint8Array.of(0x30);
 export function misfitOf({ key, value, hasLease }: HandPut, keys: RecordedKeys): Misfit | null {
   const record = keys.recordOf(key);
   if (record !== null && !fitsType(record.type, value)) return { kind: "value", type: record.type };
-  if (hasLease) return record !== null && keys.valueOf(key) !== null ? { kind: "lease", other: key } : null;
+  if (hasLease) {
+    // Text has no record.
+    const isApplied = record !== null || (keys.isDeployed(key) && isInDocument({ key: keyBytes(key), lease: 0 }));
+    return isApplied && keys.valueOf(key) !== null ? { kind: "lease", other: key } : null;
+  }
   if (marksFolder(key, value, keys)) return null;
   for (const other of keysAbove(key)) {
     const stored = (record ?? keys.recordOf(other)) === null ? null : keys.valueOf(other);
@@ -134,7 +138,7 @@ function problemOf(misfit: Misfit, name: string | null): string {
         ? "the value does not have the type that an apply has recorded"
         : `an apply has recorded the type ${misfit.type}, so the value must be ${expectations[misfit.type] ?? misfit.type}`;
     case "lease":
-      return "an apply has recorded the key, and a lease would remove it from its configuration at once";
+      return "the key is part of an applied configuration, and a lease would remove it from that configuration at once";
     case "parent":
       return `${name ?? "a key above it"} is a value of an applied configuration, so it cannot have keys below it`;
     case "member":

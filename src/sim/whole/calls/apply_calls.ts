@@ -8,14 +8,14 @@ import { mark } from "../../../lib/simulation.ts";
 import { annotationOf, keyBytes } from "../../../wire/mod.ts";
 import { matches, show } from "../../checks/matches.ts";
 import type { Change } from "../../model/reference_history.ts";
-import { deploymentsOf } from "../../model/reference_past.ts";
+import { around, deploymentsOf } from "../../model/reference_past.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { check } from "../../run/violation.ts";
 import { drawMessage } from "../../workload/annotations.ts";
 import type { KeyCommand } from "../../workload/commands.ts";
 import { isIn, type KeySpan, type SimpleCommand, spanOf } from "../../workload/operations.ts";
 import { compareValues, type NamedValue, namedValue, valueBytes } from "../../workload/versions.ts";
-import type { Draws } from "./draws.ts";
+import { deploysGeneratedKeys, type Draws, generatedSpan } from "./draws.ts";
 import { expectCommand } from "./expectations.ts";
 import { listsOneOfEach, possibleHotfixes, possibleRollbacks, writeOf } from "./hotfix_model.ts";
 import { annotationOptionsOf, callsOf, type LibraryCall, nameIn, textOf } from "./library_calls.ts";
@@ -39,8 +39,8 @@ interface PlannedKey {
   readonly fate: "added" | "changed" | "retyped" | "deleted" | "unchanged";
 }
 
-/** All keys of this prefix are text. */
-const generatedSpan = { start: "k/a", end: "k/b" };
+const ownSpan = { start: "k/own/", end: "k/own0" };
+const ownKeys = ["a", "b", "c"].map((name) => ownSpan.start + name);
 
 export const applyCalls = callsOf({
   apply: applyToGeneratedKeys,
@@ -48,6 +48,7 @@ export const applyCalls = callsOf({
 });
 
 function applyToGeneratedKeys(draw: Draws): LibraryCall {
+  if (!deploysGeneratedKeys(draw.mix)) return drawApply(draw, ownSpan, ownKeys);
   const keys = draw.mix.keys.filter((key) => isIn(key, generatedSpan));
   return drawApply(draw, generatedSpan, keys);
 }
@@ -80,8 +81,8 @@ export function drawApply(
     message: draw.chance(0.4) ? drawMessage(draw.random) : undefined,
   };
   const values = new Map([...wanted].map(([key, value]) => [nameIn(span, key), textOf(valueBytes(value))]));
-  // A view records no types. Other calls give the generated keys leases, which a recorded key refuses.
-  const usesView = draw.chance(0.5) || span === generatedSpan;
+  // A view records no types, which would constrain the other calls on these keys.
+  const usesView = draw.chance(0.5) || span === generatedSpan || span === ownSpan;
   const apply: Apply = { draw, span, wanted, options, usesView, result: null };
   const { identity, reference } = draw.session;
   return {
@@ -160,7 +161,9 @@ export function drawInterference(draw: Draws, key: string): LibraryCall {
     write.kind === "put" &&
     write.ttlMs > 0 &&
     store.keys.get(key)?.lease === 0 &&
-    store.typesAt(spanOf({ key })).has(key);
+    (store.typesAt(spanOf({ key })).has(key) || around(store.pasts, spanOf({ key })).length > 0);
+  const hasPassed = (store: ReferenceStore, next: ReferenceStore): boolean =>
+    mayOvertakeCreation(draw, store, key) && write.kind === "put" && next.keys.get(key)?.value === write.value;
   return {
     input: command,
     send: (client, limits) =>
@@ -168,8 +171,15 @@ export function drawInterference(draw: Draws, key: string): LibraryCall {
         ? client.put(key, valueBytes(write), { ...limits, ...options, ttlMs: write.ttlMs || undefined })
         : client.delete(key, { ...limits, ...options }),
     ...written,
-    expect: (store, next) => (isRefused(store) ? { error: "INVALID_REQUEST" } : written.expect?.(store, next)),
+    expect: (store, next) =>
+      isRefused(store) && !hasPassed(store, next) ? { error: "INVALID_REQUEST" } : written.expect?.(store, next),
   };
+}
+
+/** Whether the leader may have checked a lease for an untyped key while the put by hand that made it permanent was in flight (D2). */
+export function mayOvertakeCreation(draw: Draws, store: ReferenceStore, key: string): boolean {
+  const write = store.changesAfter(draw.store.revision).find((one) => one.key === key && one.version?.lease === 0);
+  return write !== undefined && write.annotation?.isDeployment !== true && !store.typesAt(spanOf({ key })).has(key);
 }
 
 /** Null unless a write after `ifRevision` prevents the apply. */

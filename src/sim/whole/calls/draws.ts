@@ -5,7 +5,14 @@ import type { Reference } from "../../model/reference.ts";
 import { annotatedShare, drawAnnotation, drawMessage } from "../../workload/annotations.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { happens, pick } from "../../run/random_draws.ts";
-import { type KeySpan, type Operation, type SimpleCommand, conflicts, openEnd } from "../../workload/operations.ts";
+import {
+  type KeySpan,
+  type Operation,
+  type SimpleCommand,
+  conflicts,
+  isIn,
+  openEnd,
+} from "../../workload/operations.ts";
 import type { Condition, Transaction } from "../../workload/commands.ts";
 import { type NamedValue, namedValue } from "../../workload/versions.ts";
 import type { Host } from "../../world/host.ts";
@@ -20,6 +27,14 @@ import type { Mix } from "../plan.ts";
 export const keyPrefix = "k/";
 /** The lease ids that clients choose. Only the etcd API can grant those that the store keeps under another id. */
 export const chosenLeaseIds = [100_000, 100_001, -7n, 2n ** 62n + 3n] as const;
+
+/** All keys of this prefix are text. */
+export const generatedSpan = { start: "k/a", end: "k/b" };
+
+/** The keys of a deployed prefix refuse a lease, so a run gives {@link generatedSpan} either applies or leases. */
+export function deploysGeneratedKeys({ leaseShare }: Mix): boolean {
+  return leaseShare < 0.2;
+}
 
 export type Put = SimpleCommand & { readonly kind: "put" };
 /** With `isPrefix`, the call names the range as a prefix. */
@@ -182,7 +197,8 @@ export class Draws {
   };
 
   put(key = this.key()): Put {
-    const kind = this.chance(this.mix.leaseShare) ? this.of(["lease", "lease", "ttl"]) : null;
+    const mayLease = !deploysGeneratedKeys(this.mix) || !isIn(key, generatedSpan);
+    const kind = mayLease && this.chance(this.mix.leaseShare) ? this.of(["lease", "lease", "ttl"]) : null;
     const lease = { lease: kind === "lease" ? this.lease() : 0, ttlMs: kind === "ttl" ? this.ttlMs() : 0 };
     return { kind: "put", key, ...this.value(), ifRevision: this.chance(0.3) ? this.modRevision(key) : null, ...lease };
   }

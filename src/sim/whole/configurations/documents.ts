@@ -59,12 +59,12 @@ export function isRefused(
   const types = store.typesAt(spanOfPrefix(outerPrefix));
   const texts = textsAt(store, outerPrefix);
   if (!fits(types.get(key)?.type, text)) return true;
-  if (hasLease) return types.has(key) && key in texts;
+  const isDeployed = overlapping(store.pasts, spanOfPrefix(key)).some(({ prefix }) => key.startsWith(prefix));
+  if (hasLease) return (types.has(key) || isDeployed) && key in texts;
   const parent = key.slice(0, key.lastIndexOf("/"));
   if (types.has(parent) && parent in texts) return texts[parent] !== "{}" || types.get(parent)?.type === "string";
   const isMember = (other: string): boolean =>
     other.startsWith(`${key}/`) && types.get(other)?.slashes.includes(0) === false;
-  const isDeployed = overlapping(store.pasts, spanOfPrefix(key)).some(({ prefix }) => key.startsWith(prefix));
   return isDeployed && text !== "{}" && Object.keys(texts).some(isMember);
 }
 

@@ -57,7 +57,7 @@ export async function raceForPeriod(stage: Stage): Promise<void> {
 /** Both clients apply to one prefix and undo their applies, while its keys are deleted, or put with or without a lease. */
 export async function raceToApply(stage: Stage): Promise<void> {
   const rivals = await Promise.all([stage.connect(), stage.connect()]);
-  const span = { start: "k/applied/", end: "k/applied0" };
+  const span = { start: "k/raced/", end: "k/raced0" };
   const keys = ["a", "b", "c", "d"].map((name) => span.start + name);
   const drawCall = (draw: Draws) => {
     if (draw.chance(0.3)) return callOf(draw, "interference", drawInterference(draw, draw.of(keys)));
