@@ -1,6 +1,9 @@
 /** The steps that test how Changes marks deployments, and restores one. */
 import { expect } from "bun:test";
+import { applyKeys } from "../../src/client/apply/apply.ts";
+import { keyBytes } from "../../src/lib/text/key_text.ts";
 import type { Client } from "../../src/mod.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
 import { expectPresentable, type Page } from "./browser.ts";
 import { button } from "./controls.ts";
 import { revertButton } from "./reverts.ts";
@@ -51,4 +54,22 @@ export async function restoresDeployments(page: Page, root: Client): Promise<voi
   await button(page, "Restore deployment 1 of kept/…").click();
   await button(page, "Put it into effect").click();
   expect(await tags("rollback to deployment 1")).toContain("deployment 1, in effect");
+
+  await button(page, "Close").click();
+  await root.put("kept/port", "rotated");
+  await root.apply("kept/secrets/", { token: "t" });
+  // Each key has the condition `if_absent`.
+  const puts = ["port", "old", "workers"].map((name) => ({
+    key: keyBytes(`kept/${name}`),
+    value: keyBytes("8"),
+    ifRevision: 0,
+  }));
+  const request = { prefix: keyBytes("kept/"), ifRevision: null, dryRun: false, requestId: null };
+  await applyKeys({ store: root, clock: systemPlatform.clock }, { ...request, puts }, {});
+  await tags("deployment 5");
+  await button(page, "Restore deployment 1 of kept/…").click();
+  await page.locator('[data-outcome="conflict"]', { hasText: "kept/port" }).waitFor();
+  await button(page, "Revert, and overwrite the hotfix").click();
+  await tags("rollback to deployment 1");
+  expect(await document()).toEqual({ ...documents[0], secrets: { token: "t" } });
 }

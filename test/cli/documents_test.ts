@@ -85,7 +85,7 @@ test("an export has the applied types, and applying it again changes nothing", (
     await proa("proa kv apply out.json --prefix copy/");
     await client.put("text", "4");
     expect(await json("")).toEqual({ app: parse(applied), copy: parse(applied), text: "4" });
-    await client.apply("app/db/", { port: "5432" });
+    await client.apply("app/db/", { port: "5432" }, { failOnHotfix: false });
     expect(await json("--prefix app/db/")).toEqual({ port: "5432" });
     expect(await json(`--prefix app/db/ --rev ${revision}`)).toEqual({ port: 5432, tls: false, user: null });
   }));

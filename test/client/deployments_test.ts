@@ -262,3 +262,49 @@ test("a revert to a deployment with the same keys says how to go further back", 
     const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
     expect(await proa("proa kv revert --prefix app/")).toContain("deployment 1 has the same keys; to go further back");
   }));
+
+test("a rollback does not reset a value that the deployments have only left in place", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
+    const initial = '{"key":"password","value":"initial","if_absent":true}';
+    const apply = (workers) =>
+      proa("proa kv apply - --prefix app/", `${initial}\n{"key":"workers","value":"${workers}"}\n`);
+    await apply(4);
+    await client.put("app/password", "rotated");
+    await apply(8);
+    expect(await rejection(client.rollback("app/"))).toMatchObject(failure("PRECONDITION_FAILED", "app/password"));
+  }));
+
+test("an apply and a rollback leave an inner prefix to its own deployments", () =>
+  withSingleNode(async ({ client }) => {
+    await client.apply("app/", { a: 1, z: 1 });
+    await client.apply("app/secrets/", { token: "first", none: null });
+    await client.apply("app/", { a: 2, z: 2 });
+    await client.apply("app/secrets/", { token: "second", none: null });
+    await client.rollback("app/");
+    expect(await documentOf(client)).toEqual({ a: 1, z: 1, secrets: { token: "second", none: null } });
+    await client.put("app/secrets/token", "by hand");
+    expect(await client.apply("app/", { a: 3 }, { failOnHotfix: false })).toMatchObject({ deleted: ["z"] });
+    await client.rollback("app/", { deployment: 2 });
+    expect(await documentOf(client)).toEqual({ a: 2, z: 2, secrets: { token: "by hand", none: null } });
+  }));
+
+test("a folder moves to its own deployment with its values, and neither prefix overwrites the other unasked", () =>
+  withSingleNode(async ({ client }) => {
+    const db = { host: "db1", port: 1 };
+    const refusalOf = async (prefix, values) => (await rejection(client.apply(prefix, values))).message;
+    await client.apply("app/", { a: 1, db });
+    for (const values of [{ ...db, port: 2 }, { host: "db1" }])
+      expect(await refusalOf("app/db/", values)).toEndWith("keys of the deployment of app/: app/db/port");
+    await client.apply("app/db/", db);
+    await client.apply("app/", { a: 2, db });
+    for (const other of [{ ...db, port: 2 }, "url", null])
+      expect(await refusalOf("app/", { a: 2, db: other })).toContain("keys of the deployment of app/db/");
+    await client.apply("app/", { a: 2 });
+    await client.apply("app/db/", { ...db, port: 2 });
+    expect(await documentOf(client)).toEqual({ a: 2, db: { ...db, port: 2 } });
+
+    await client.apply("app/", { a: 2, db: { host: "db2" } }, { failOnHotfix: false });
+    expect(await refusalOf("app/db/", db)).toContain("keys of the deployment of app/:");
+    expect((await client.apply("app/", { a: 2 })).deleted).toEqual(["db/host"]);
+  }));

@@ -92,9 +92,9 @@ test("a delete remains a hotfix after the deployment of a narrower prefix", () =
       const input = { flag: 1, [`${folder}host`]: 1 };
       await client.apply(prefix, input);
       await client.delete(`${prefix}flag`);
-      await client.apply(prefix + folder, { host: 2, port: 2 });
-      expect((await rejection(client.apply(prefix, input))).reason, folder).toBe("hotfix");
-      await client.apply(prefix, { [`${folder}host`]: 3, "other/a": 1 }); // these keys show the whole prefix
+      await client.apply(prefix + folder, { host: 2, port: 2 }, { failOnHotfix: false });
+      expect((await rejection(client.apply(prefix, { flag: 1 }))).reason, folder).toBe("hotfix");
+      await client.apply(prefix, { [`${folder}host`]: 3, "other/a": 1 }, { failOnHotfix: false });
       expect((await client.apply(prefix, input)).added, folder).toEqual(["flag"]);
     }
   }));

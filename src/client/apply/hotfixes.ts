@@ -1,13 +1,19 @@
 /**
  * Finds the hotfixes among the keys of a plan. An apply marks its revision as a deployment, so a key whose last write lacks
  * that mark was changed outside of a deployment. The mark lasts as long as the version, whatever the history retains.
+ * The keys of another deployed prefix have the same protection (owners.ts).
  */
 import { compareBytes } from "../../lib/bytes/key_order.ts";
-import type { LastWrite } from "../../wire/mod.ts";
+import { displayKey } from "../../lib/text/key_text.ts";
+import { keyText, type LastWrite } from "../../wire/mod.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
-import { deployedRevisions, type LastWriteOptions, withHotfix, withRollback } from "../last_write.ts";
+import { deployedRevisions, type LastWriteOptions, withHotfix, withLastWrite, withRollback } from "../last_write.ts";
 import type { Conflict } from "./conflicts.ts";
 import type { Plan, PlannedKey } from "./plan.ts";
+
+interface Changes extends Pick<Plan, "foreignKeys"> {
+  readonly changes: readonly Pick<PlannedKey, "key" | "retypedFrom">[];
+}
 
 /**
  * The hotfixes that the changes of `plan` would take back, in key order. A change of the type alone keeps the value, so it
@@ -15,15 +21,32 @@ import type { Plan, PlannedKey } from "./plan.ts";
  */
 export async function hotfixesIn(
   store: OperationRunner,
-  { changes }: Plan,
+  { changes, foreignKeys }: Changes,
   options: LastWriteOptions,
 ): Promise<readonly Conflict<Uint8Array>[]> {
   const { retyped = [], other = [] } = Object.groupBy(changes, (one) => (one.retypedFrom ? "retyped" : "other"));
   const found = [...(await withHotfix(store, other, options)), ...(await withRollback(store, retyped, options))];
-  return found.map(({ item, write }) => conflictOf(item.key, write)).sort((a, b) => compareBytes(a.key, b.key));
+  return withForeignWrites(store, { changes, foreignKeys }, found, options);
 }
 
-export function conflictOf(key: Uint8Array, write: LastWrite): Conflict<Uint8Array> {
+/** The hotfixes in `found`, and the last write of each other changed key that belongs to another prefix, in key order. */
+export async function withForeignWrites(
+  store: OperationRunner,
+  { changes, foreignKeys }: Changes,
+  found: readonly { readonly item: { readonly key: Uint8Array }; readonly write: LastWrite }[],
+  options: LastWriteOptions,
+): Promise<readonly Conflict<Uint8Array>[]> {
+  const unreported = new Set(foreignKeys.length === 0 ? [] : changes.map(({ key }) => keyText(key)));
+  for (const { item } of found) unreported.delete(keyText(item.key));
+  const foreign = foreignKeys.filter(({ key }) => unreported.has(keyText(key)));
+  const writes = await withLastWrite(store, foreign, options, () => true);
+  return [
+    ...found.map(({ item, write }) => conflictOf(item.key, write)),
+    ...writes.map(({ item, write }) => ({ ...conflictOf(item.key, write), owner: displayKey(item.owner) })),
+  ].sort((a, b) => compareBytes(a.key, b.key));
+}
+
+function conflictOf(key: Uint8Array, write: LastWrite): Conflict<Uint8Array> {
   const { isDelete, modRevision, author, second, annotation } = write;
   return {
     key,

@@ -14,6 +14,7 @@ import { readTypes } from "../keys/types.ts";
 import { lockPrefix } from "../leases/lock_entries.ts";
 import { isProtected } from "../leases/protected_keys.ts";
 import { NotAppliedError } from "../outcomes.ts";
+import { deployedAround, type ForeignKey, foreignKeysIn } from "./owners.ts";
 import { type KeyDecision, type KeyFate, Planner, type WantedPut, type WantedPuts } from "./planner.ts";
 import { type NullChange, type PlannedRecord, RecordPlanner } from "./records.ts";
 
@@ -22,6 +23,8 @@ export type { KeyFate, WantedPut } from "./planner.ts";
 /** What a prefix should hold. All keys begin with `prefix`, and no put has `ttlMs`. */
 export interface WantedKeys extends WantedPuts {
   readonly prefix: Uint8Array;
+  /** Whether the keys are an earlier state of the prefix, which also has the keys of the deployed prefixes inside it. */
+  readonly isEarlierState?: boolean | undefined;
 }
 
 export interface PlannedKey {
@@ -39,7 +42,7 @@ export interface PlannedKey {
 export interface Plan {
   /** The revision that was read. */
   readonly revision: number;
-  /** The prefix without the keys of locks, which are never read or written. */
+  /** The prefix without the keys of locks, and without the inner prefixes that are left to their own deployments. */
   readonly ranges: readonly KeyRange[];
   /** The stored and the added keys of these ranges, in order. */
   readonly keys: readonly PlannedKey[];
@@ -51,6 +54,14 @@ export interface Plan {
   readonly records: readonly PlannedRecord[];
   /** Whether the prefix has any record. */
   readonly isRecorded: boolean;
+  /** The stored keys of the ranges that belong to the deployments of another prefix. */
+  readonly foreignKeys: readonly ForeignKey[];
+}
+
+interface PlanMoment {
+  /** Null for the current revision. */
+  readonly revision: number | null;
+  readonly options: CallOptions;
 }
 
 /** A key that does not get its wanted value, or has it only until its lease ends. `if_absent` and `if_rev` are the conditions of its put. */
@@ -63,18 +74,57 @@ export interface RangeReader {
   range(selection: Selection, options?: RangeOptions): Promise<RangePage>;
 }
 
-const locks = { start: keyBytes(lockPrefix), end: keyBytes(lockPrefix.replace(/\/$/, "0")) };
+const locks = keyBytes(lockPrefix);
 
 const nullChangesMax = typeChangesMax - largeTxnLimits.keysMax;
 
-/** `revision` is null for the current one. Rejects with TOO_LARGE as soon as too many keys differ. */
+/** Rejects with TOO_LARGE as soon as too many keys differ. */
 export async function planApply(
   store: RangeReader & OperationRunner,
   wanted: WantedKeys,
-  { revision, options }: { readonly revision: number | null; readonly options: CallOptions },
+  { revision: asked, options }: PlanMoment,
 ): Promise<Plan> {
   assertPlannable(wanted);
-  const ranges = rangesOf(wanted.prefix);
+  const { prefix, puts, kept = [], nulls = [] } = wanted;
+  const whole = await planRanges(store, wanted, rangesOf(prefix, []), { revision: asked, options });
+  const { revision } = whole;
+  // Read after the keys, so that no key is newer than the list.
+  const prefixes = await deployedAround(store, prefix, options);
+  const keys = managedKeysOf(whole).filter(({ modRevision }) => modRevision > 0);
+  const foreignKeys = await foreignKeysIn(store, { prefix, prefixes, revision, keys }, options);
+  const spared = sparedPrefixes(wanted, { keys, foreignKeys });
+  if (spared.length === 0) return { ...whole, foreignKeys };
+  const isOwn = ({ key }: { readonly key: Uint8Array }): boolean => !spared.some((inner) => isPrefixOf(inner, key));
+  const own = { prefix, puts: puts.filter(isOwn), kept, nulls: nulls.filter(isOwn) };
+  const plan = await planRanges(store, own, rangesOf(prefix, spared), { revision, options });
+  return { ...plan, foreignKeys: foreignKeys.filter(isOwn) };
+}
+
+/**
+ * The inner prefixes that have deployments of their own, and that the wanted keys do not claim. An input claims a prefix by a
+ * key inside it, or by a value or a null in place of its folder. A rollback claims a prefix in which the outer prefix has a key.
+ */
+function sparedPrefixes(
+  { prefix, puts, nulls = [], isEarlierState = false }: WantedKeys,
+  { keys, foreignKeys }: { readonly keys: readonly PlannedKey[]; readonly foreignKeys: readonly ForeignKey[] },
+): readonly Uint8Array[] {
+  const inner = foreignKeys.filter(({ owner }) => owner.length > prefix.length);
+  if (inner.length === 0) return [];
+  const innerKeys = new Set(inner.map(({ key }) => keyText(key)));
+  const claims = isEarlierState
+    ? keys.map(({ key }) => keyText(key)).filter((key) => !innerKeys.has(key))
+    : [...puts, ...nulls].map(({ key }) => keyText(key));
+  return [...new Set(inner.map(({ owner }) => keyText(owner)))]
+    .filter((owner) => !claims.some((key) => key.startsWith(owner) || owner.startsWith(`${key}/`)))
+    .map((owner) => keyBytes(owner));
+}
+
+async function planRanges(
+  store: RangeReader & OperationRunner,
+  wanted: WantedKeys,
+  ranges: readonly KeyRange[],
+  { revision, options }: PlanMoment,
+): Promise<Omit<Plan, "foreignKeys">> {
   const planner = new Planner("apply", wanted);
   let recorder: RecordPlanner | undefined;
   const keys: PlannedKey[] = [];
@@ -91,7 +141,7 @@ export async function planApply(
       throw tooLargeError(`more than ${largeTxnLimits.keysMax} keys differ`);
   };
   // An empty range still gives the revision.
-  for (const { start, end } of ranges.length > 0 ? ranges : [{ start: locks.start, end: locks.start }]) {
+  for (const { start, end } of ranges.length > 0 ? ranges : [{ start: locks, end: locks }]) {
     const pages = pagesOf({ start, revision }, (page) => {
       const read = { ...options, limit: pageSize(pageKeysMax), revision: page.revision ?? undefined };
       return store.range({ start: page.start, ...(end && { end }) }, read);
@@ -127,7 +177,7 @@ export function changedNames(
 }
 
 /** The stored keys that an input can change or delete. */
-export function managedKeysOf({ keys }: Plan): readonly PlannedKey[] {
+export function managedKeysOf({ keys }: Pick<Plan, "keys">): readonly PlannedKey[] {
   return keys.filter(({ fate }) => fate === "changed" || fate === "unchanged" || fate === "deleted");
 }
 
@@ -160,14 +210,19 @@ function assertPlannable({ prefix, puts }: WantedKeys): void {
   }
 }
 
-function rangesOf(prefix: Uint8Array): readonly KeyRange[] {
-  const whole = { start: prefix, end: prefixEnd(prefix) };
+function rangesOf(prefix: Uint8Array, spared: readonly Uint8Array[]): readonly KeyRange[] {
   if (!isManaged({ key: prefix, lease: 0 })) return [];
-  if (!isPrefixOf(prefix, locks.start)) return [whole];
-  return [
-    { start: prefix, end: locks.start },
-    { start: locks.end, end: whole.end },
-  ];
+  const holes = [...spared, ...(isPrefixOf(prefix, locks) ? [locks] : [])];
+  const ranges: KeyRange[] = [];
+  let start = prefix;
+  for (const hole of holes.sort((a, b) => compareBytes(a, b))) {
+    if (compareBytes(hole, start) < 0) continue; // inside the previous hole
+    if (compareBytes(start, hole) < 0) ranges.push({ start, end: hole });
+    const after = prefixEnd(hole);
+    if (after === null || !isPrefixOf(prefix, after)) return ranges;
+    start = after;
+  }
+  return [...ranges, { start, end: prefixEnd(prefix) }];
 }
 
 async function typesOf(
@@ -196,7 +251,7 @@ function isChange({ fate }: Pick<PlannedKey, "fate">): boolean {
 }
 
 /** The transaction of a plan relies on these conditions. */
-function assertConsistent({ revision, keys, changes }: Plan): void {
+function assertConsistent({ revision, keys, changes }: Omit<Plan, "foreignKeys">): void {
   let previous: Uint8Array | null = null;
   for (const { key, modRevision } of keys) {
     assert(previous === null || compareBytes(previous, key) < 0, "a key was planned twice");

@@ -1,5 +1,6 @@
 /** Decides whether a plan would lose keys or leave them unwritten. The command and the library add the hints that name an option. */
 import { displayKey } from "../../lib/text/key_text.ts";
+import type { Conflict } from "./conflicts.ts";
 import { managedKeysOf, type Plan, type SkippedKey } from "./plan.ts";
 
 /** Why a plan is not written. `problem` follows "Cannot apply: " or "Cannot import: ". */
@@ -47,8 +48,13 @@ export function unwritableRefusal(skipped: readonly SkippedKey[]): InputRefusal 
   return null;
 }
 
-export function hotfixRefusal(hotfixes: readonly { readonly key: Uint8Array }[]): Refusal | null {
+export function hotfixRefusal(hotfixes: readonly Conflict<Uint8Array>[]): Refusal | null {
   if (hotfixes.length === 0) return null;
+  const owners = new Set(hotfixes.flatMap(({ owner }) => owner ?? []));
+  if (owners.size > 0) {
+    const owned = `the deployment of ${[...owners].map((owner) => owner || "the empty prefix").join(", ")}`;
+    return { reason: "hotfix", problem: `it would overwrite or delete keys of ${owned}: ${namesOf(hotfixes)}` };
+  }
   const subject = hotfixes.length === 1 ? "1 key that was" : `${hotfixes.length} keys that were`;
   const problem = `it would take back ${subject} changed outside of a deployment: ${namesOf(hotfixes)}`;
   return { reason: "hotfix", problem };

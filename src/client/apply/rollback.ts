@@ -13,11 +13,11 @@ import { HistoryPin } from "../history_pin.ts";
 import { type DeployedPrefix, listDeployments, numberAt, numbered, previousNumber } from "../keys/deployments.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { readDeployments, readTypes } from "../keys/types.ts";
-import { withLastWrite } from "../last_write.ts";
+import { withHotfix, withLastWrite } from "../last_write.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { applyKeys, type ApplyOutcome, type ApplyPorts, type ApplyRequest } from "./apply.ts";
-import { conflictOf } from "./hotfixes.ts";
+import { withForeignWrites } from "./hotfixes.ts";
 import { isManaged, type WantedKeys, type WantedPut } from "./plan.ts";
 
 export type RollbackClient = ApplyPorts["store"] & Pick<KeyStore, "scan"> & { readonly admin: Pick<Admin, "status"> };
@@ -115,7 +115,10 @@ function prefixWords(prefix: Uint8Array): readonly string[] {
     : [...optionWords("prefix", percentEncode(prefix)), "--key-encoding", "percent"];
 }
 
-/** Here, a hotfix is a key that differs from the deployment in effect. So the keys of an earlier rollback are none. */
+/**
+ * Here, a hotfix is a key that differs from the deployment in effect, so the keys of an earlier rollback are none. A hotfix that
+ * this deployment has left in place remains one, such as a key that its input has only with `if_absent`.
+ */
 export async function restoreDeployment(
   { client, clock }: { readonly client: RollbackClient; readonly clock: ClientClock },
   { deployed, target }: ChosenDeployment,
@@ -129,17 +132,19 @@ export async function restoreDeployment(
   const { prefix } = deployed;
   const current = numbered(deployed, numberAt(deployed));
   const wanted = await keysAt(client, prefix, target.revision, options);
-  const findHotfixes: ApplyRequest["findHotfixes"] = async ({ changes, revision }) => {
+  const findHotfixes: ApplyRequest["findHotfixes"] = async (plan) => {
+    const { changes, revision } = plan;
     const read = { ...options, revision };
     const deployedValues =
       current && (await valuesAt(client, prefix, changes, { ...options, revision: current.revision }));
     const values = await valuesAt(client, prefix, changes, read);
-    const differing = changes.filter(({ key }) => {
+    const { differing = [], same = [] } = Object.groupBy(changes, ({ key }) => {
       const [old, now] = [deployedValues?.get(keyText(key)), values.get(keyText(key))];
-      return (
-        deployedValues === null || (old === undefined || now === undefined ? old !== now : compareBytes(old, now) !== 0)
-      );
+      const isSame = old === undefined || now === undefined ? old === now : compareBytes(old, now) === 0;
+      return deployedValues !== null && isSame ? "same" : "differing";
     });
+    const older = same.filter(({ modRevision, retypedFrom }) => modRevision < (current?.revision ?? 0) && !retypedFrom);
+    const left = (await withHotfix(client, older, read)).filter(({ write }) => !write.isDelete);
     // If the deployment in effect is no longer kept, only the mark of a write tells that it was deployed.
     const found = await withLastWrite(
       client,
@@ -147,13 +152,17 @@ export async function restoreDeployment(
       read,
       ({ annotation }) => current !== null || annotation?.isDeployment !== true,
     );
-    return found.map(({ item, write }) => conflictOf(item.key, write));
+    return withForeignWrites(client, plan, [...found, ...left], read);
   };
   const rollback = { ifRevision: null, requestId: null, noAdopt: true, allowShrink: true, restores: target.number };
-  return applyKeys({ store: client, clock }, { ...wanted, ...request, ...rollback, findHotfixes }, options);
+  return applyKeys(
+    { store: client, clock },
+    { ...wanted, isEarlierState: true, ...request, ...rollback, findHotfixes },
+    options,
+  );
 }
 
-/** The input of the deployment at `revision`. */
+/** The keys of the prefix at `revision`, which include those that its deployment has only left in place. */
 async function keysAt(
   client: RollbackClient,
   prefix: Uint8Array,

@@ -13,17 +13,20 @@ import { rootOnly } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import type { CallDraw, Draws } from "../calls/draws.ts";
 import { plainRoute } from "../calls/admin_calls.ts";
+import { mayOvertakeCreation } from "../calls/apply_calls.ts";
 import { etcdCall, etcdFailure, etcdRangeOf } from "../calls/etcd.ts";
 import { plainEtcdCalls } from "../calls/etcd_keys.ts";
 import { routeCall } from "../calls/http.ts";
 import { callOf } from "../calls/library_calls.ts";
 import {
   canonical,
+  type Document,
   documentAt,
   documentKeys,
   drawDocument,
   drawText,
   drawVariant,
+  innerPrefix,
   isRefused,
   outerPrefix,
   prefixes,
@@ -112,6 +115,14 @@ export function rollbackCall(
   const isRestored = (store: ReferenceStore, { revision }: Deployment): boolean =>
     isDeepStrictEqual(textsAt(store, prefix), textsAt(store, prefix, revision)) &&
     canonical(documentAt(store, prefix)) === canonical(documentAt(store, prefix, revision));
+  const outside = ({ db: _, ...members }: Document): string => canonical(members);
+  // Without a key outside the inner prefix, no write can record the rollback or its nulls.
+  const sparesInner = (before: ReferenceStore, after: ReferenceStore, target: Deployment): boolean =>
+    prefix === outerPrefix &&
+    draw.states.some(({ pasts }) => pasts.some((one) => one.prefix === innerPrefix)) &&
+    after.changesAfter(before.revision).every(({ key }) => !key.startsWith(innerPrefix)) &&
+    (Object.keys(textsAt(after, prefix)).every((key) => key.startsWith(innerPrefix)) ||
+      outside(documentAt(after, prefix)) === outside(documentAt(after, prefix, target.revision)));
   const targetIn = (store: ReferenceStore): Deployment | undefined => {
     const deployments = deploymentsOf(store, prefix);
     const inEffect = deployments.findIndex((one) => !one.isRollback && one.number === deployments[0]?.number);
@@ -130,11 +141,16 @@ export function rollbackCall(
       const after = isOwn ? next : store;
       const isUndisturbed = deploymentsOf(store, prefix) === deploymentsOf(draw.store, prefix);
       const isReached = (target: Deployment): boolean =>
-        isRestored(after, target) && (deploymentsOf(after, prefix)[0]?.number ?? target.number) === target.number;
+        (isRestored(after, target) && (deploymentsOf(after, prefix)[0]?.number ?? target.number) === target.number) ||
+        sparesInner(store, after, target);
       const reached = targets
         .filter((target) => target !== undefined)
         .filter((target) => dryRun || isReached(target))
-        .filter((target) => !failOnHotfix || !isUndisturbed || !losesHotfix(store, prefix, target));
+        .filter((target) => {
+          const maySpare = prefix === outerPrefix && store.pasts.some((one) => one.prefix === innerPrefix);
+          const keys = documentKeys.filter((key) => !maySpare || !key.startsWith(innerPrefix));
+          return !failOnHotfix || !isUndisturbed || !losesHotfix(store, prefix, target, keys);
+        });
       if (isOwn && reached.length > 0) Object.assign(store, next);
       const results = reached.map((target) => ({ revision: store.revision, deployment: target.number }));
       return oneOf(...results, ...(!isOwn && targets.includes(undefined) ? [{ error: "NOT_FOUND" }] : []));
@@ -143,12 +159,12 @@ export function rollbackCall(
 }
 
 /** Whether a return to `target` changes the text of a key that differs from the deployment in effect. */
-function losesHotfix(store: ReferenceStore, prefix: string, target: Deployment): boolean {
+function losesHotfix(store: ReferenceStore, prefix: string, target: Deployment, keys: readonly string[]): boolean {
   const deployments = deploymentsOf(store, prefix);
   const inEffect = numbered({ deployments }).find(({ number }) => number === deployments[0]?.number);
   if (inEffect === undefined) return false;
   const [now, deployed, wanted] = [store, inEffect, target].map(({ revision }) => textsAt(store, prefix, revision));
-  return documentKeys.some((key) => now?.[key] !== deployed?.[key] && now?.[key] !== wanted?.[key]);
+  return keys.some((key) => now?.[key] !== deployed?.[key] && now?.[key] !== wanted?.[key]);
 }
 
 export function listCall(draw: Draws, prefix = draw.of(prefixes)): Call {
@@ -253,7 +269,8 @@ export const configurationCalls: Readonly<Record<CallName, CallDraw>> = {
       needs: rootOnly,
       expect(store) {
         const [refused, accepted] = [{ error: "INVALID_REQUEST" }, { ok: false }];
-        if (isRefused(store, { key, text, hasLease })) return refused;
+        if (isRefused(store, { key, text, hasLease }))
+          return hasLease && mayOvertakeCreation(draw, store, key) ? oneOf(refused, accepted) : refused;
         // The leader reads no large value for its verdict, and in a simulation even `{}` can be large.
         const isBelowEmpty = textsAt(store, outerPrefix)[key.slice(0, key.lastIndexOf("/"))] === "{}";
         return isBelowEmpty && !hasLease ? oneOf(refused, accepted) : accepted;

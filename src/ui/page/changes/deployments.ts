@@ -24,7 +24,7 @@ export interface Rollback {
 export interface RestorePlan {
   /** From the deployment to the current keys. */
   readonly changes: readonly Difference[];
-  /** The keys among the changes that differ from the deployment in effect. */
+  /** The keys among the changes that differ from the deployment in effect, or that it has only left in place. */
   readonly hotfixes: ReadonlySet<Bytes>;
   /** If no key differs, but another deployment is in effect: the key to write again, because a rollback needs a revision. */
   readonly carrier: KeyState | null;
@@ -74,17 +74,48 @@ export async function planRestore(space: string, { prefix, revision }: Deploymen
   const pairs = [...new Set([...old.keys.keys(), ...now.keys.keys()])]
     .sort()
     .map((key) => ({ key: keyBytes(key), before: old.keys.get(key) ?? null, after: now.keys.get(key) ?? null }));
+  const own = new Set(records.flatMap((one) => (one.prefix === prefix ? one.revision : [])));
+  const inner = records.filter((one) => one.prefix.length > prefix.length);
+  const spared = sparedPrefixes(inner, own, now.keys);
+  const marks = new Map<number, boolean>();
+  const isLeftInPlace = async (key: Bytes, { modRevision }: KeyState): Promise<boolean> => {
+    if (inner.some((one) => key.startsWith(one.prefix) && one.revision >= modRevision)) return true;
+    if (modRevision >= (current?.revision ?? 0) || own.has(modRevision)) return false;
+    if (!marks.has(modRevision)) marks.set(modRevision, await isDeployed(space, key, modRevision));
+    return marks.get(modRevision) === false;
+  };
   const changes: Difference[] = [];
   const hotfixes = new Set<Bytes>();
   for await (const change of withTypes(pairs, { before, after })) {
-    if (!needsRevert(change)) continue;
-    changes.push(change);
     const key = fromUint8Array(change.key);
+    if (!needsRevert(change) || spared.some((one) => key.startsWith(one))) continue;
+    changes.push(change);
     // If the deployment in effect is no longer kept, any key may be a hotfix.
     if (deployed === undefined || !haveSameValue(deployed.keys.get(key) ?? null, change.after)) hotfixes.add(key);
+    else if (change.after !== null && (await isLeftInPlace(key, change.after))) hotfixes.add(key);
   }
-  const [first = null] = now.keys.values();
+  const first = now.keys.entries().find(([key]) => !spared.some((one) => key.startsWith(one)))?.[1] ?? null;
   return { changes, hotfixes, carrier: changes.length === 0 && current?.revision !== revision ? first : null };
+}
+
+/** The inner prefixes that are left to their own deployments, as in src/client/apply/plan.ts. `own` has the revisions of the outer prefix. */
+function sparedPrefixes(
+  inner: readonly DeploymentRecord[],
+  own: ReadonlySet<number>,
+  keys: ReadonlyMap<Bytes, KeyState>,
+): readonly Bytes[] {
+  return [...Map.groupBy(inner, ({ prefix }) => prefix)].flatMap(([prefix, [newest]]) => {
+    const revisions = [...keys].flatMap(([key, { modRevision }]) => (key.startsWith(prefix) ? modRevision : []));
+    const isClaimed = revisions.some((revision) => own.has(revision) && revision > (newest?.revision ?? 0));
+    return revisions.length === 0 || newest?.number === 0 || isClaimed ? [] : prefix;
+  });
+}
+
+/** Whether the write of `key` at `revision` has the mark of a deployment. */
+async function isDeployed(space: string, key: Bytes, revision: number): Promise<boolean> {
+  const query = { key: keyBytes(key), below: revision + 1, limit: 1 };
+  const page = api.orThrow(await api.call("GET /v1/history", { query }, { space }));
+  return "versions" in page && page.versions[0]?.deployment === true;
 }
 
 /** A key with a lease is no part of a deployment, so it is left out. */
