@@ -6,7 +6,7 @@ import { isIP } from "node:net";
 import { BoundedMap } from "../../lib/collections/bounded_map.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { datedSerial } from "./issue_time.ts";
-import { newPrivateKey, publicKeyOf } from "./keys.ts";
+import { curves, newPrivateKey, publicKeyOf } from "./keys.ts";
 import { certificateHost } from "./names.ts";
 import { dayMs } from "../../lib/time/duration.ts";
 
@@ -194,10 +194,3 @@ function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Al
     },
   );
 }
-
-/** Keyed by OpenSSL's curve names. */
-const curves: Readonly<Record<string, { readonly namedCurve: string; readonly hash: string }>> = {
-  prime256v1: { namedCurve: "P-256", hash: "SHA-256" },
-  secp384r1: { namedCurve: "P-384", hash: "SHA-384" },
-  secp521r1: { namedCurve: "P-521", hash: "SHA-512" },
-};

@@ -8,6 +8,7 @@ import { featureLevels } from "../../wire/mod.ts";
 import type { Call } from "../call.ts";
 import { newestRecords } from "../cluster/records.ts";
 import type { ServiceContext } from "../context.ts";
+import { requestedKey } from "../join/cryptography.ts";
 import { requireAuthority } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
 import { auditChange } from "./audit.ts";
@@ -65,7 +66,7 @@ async function tryToIssue(call: Call, request: Json<"certificateRequest">): Prom
   assert(ca !== undefined, "the cluster has lost its CA");
   const signedAt = wholeSeconds(context.platform.wallTime());
   const lifetimeMs = wholeSeconds(Math.min(requestedMs, ca.expiresAt - signedAt));
-  const grant = { name, publicKey: checkedPublicKey(context, request.public_key), signedAt, lifetimeMs };
+  const grant = { name, publicKey: requestedKey(cryptography, action, request.public_key), signedAt, lifetimeMs };
   const keyId = cryptography.idOfPublicKey(grant.publicKey);
   const [earlier, other] = recordsOfKey(records, keyId);
   if (earlier !== undefined && (other !== undefined || !isIssuedTo(name, earlier)))
@@ -144,15 +145,6 @@ function unrecordedCallerError({ caller }: Call): ProaError {
   return new ProaError("FORBIDDEN", `Cannot ${action}: ${reason}`, {
     hint: "run the command on a host of the cluster, or give the password of a user with the role root",
   });
-}
-
-function checkedPublicKey({ platform }: ServiceContext, text: string): string {
-  if (text.includes("PRIVATE KEY")) throw invalidRequest(action, "public_key is a private key", "generate a new key");
-  try {
-    return platform.cryptography.publicKeyOf(text);
-  } catch {
-    throw invalidRequest(action, "public_key is not a public key in PEM format");
-  }
 }
 
 /** Whether {@link issueClientCertificate} may continue `record` for this user. */

@@ -13,6 +13,7 @@ import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
 import { requireLeader } from "../operation.ts";
 import { isOwnAddress } from "./host_lookup.ts";
+import { requestedKey } from "./cryptography.ts";
 import { replacementRecordPrefix, requireAuthority, tokensIn } from "./join_records.ts";
 import { removeFormerMember } from "./replacement.ts";
 import { checkToken } from "./tokens.ts";
@@ -79,11 +80,7 @@ function checkRequest({ node, platform }: ServiceContext, request: Json<"joinReq
   if (request.cluster_key !== key)
     throw invalidRequest(action, "the cluster keys differ", "use the same --cluster-key-file on all nodes, or none");
   if (request.replicate.port === request.service.port) throw invalidRequest(action, "the two ports must differ");
-  try {
-    platform.cryptography.publicKeyOf(request.public_key);
-  } catch {
-    throw invalidRequest(action, "public_key is not a public key in PEM format");
-  }
+  requestedKey(platform.cryptography, action, request.public_key);
 }
 
 /** The join token is the credential. The joining host is no user, so the leader changes the members in its own name. */

@@ -1,6 +1,6 @@
 /** The cryptography of a cluster's own CA. It decides nothing about trust, so the simulator replaces it and runs the policy. */
 import { fingerprintOf } from "../../auth/join_token.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { chainLeadsTo, hasSigned } from "../../net/tls/checks.ts";
 import {
@@ -12,7 +12,7 @@ import {
   parseKey,
 } from "../../net/tls/inspect.ts";
 import type { CertificateRequest, KeyPair } from "../../net/tls/issue.ts";
-import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
+import { isUsableKey, newPrivateKey, publicKeyOf, usableKeys } from "../../net/tls/keys.ts";
 import { namesIn } from "../../net/tls/names.ts";
 import { type Serial, serialOf } from "../../net/tls/serial_number.ts";
 
@@ -32,6 +32,7 @@ export interface Cryptography {
   readonly chainLeadsTo: typeof chainLeadsTo;
   readonly newPrivateKey: typeof newPrivateKey;
   readonly publicKeyOf: typeof publicKeyOf;
+  readonly isUsableKey: typeof isUsableKey;
   /** The public key of the certificate that a client has presented. */
   publicKeyIn(certificate: Pick<ClientCertificate, "chain">): string;
   detailsOf(cert: string, path: string): Pick<CertificateDetails, "name" | "from" | "until" | "alternativeNames">;
@@ -56,6 +57,7 @@ export const x509Cryptography: Cryptography = {
   chainLeadsTo,
   newPrivateKey,
   publicKeyOf,
+  isUsableKey,
   publicKeyIn: ({ chain: [leaf = ""] }) =>
     parseCertificate(Buffer.from(leaf, "base64"), "a connection").publicKey.export({ type: "spki", format: "pem" }),
   detailsOf: (cert, path) => certificateDetails(parseCertificate(cert, path)),
@@ -67,6 +69,19 @@ export const x509Cryptography: Cryptography = {
   signAuthority: async (ca, cert) => (await loadIssuer()).signAuthority(ca, cert),
   signPublicKey: async (ca, publicKey, request) => (await loadIssuer()).signPublicKey(ca, publicKey, request),
 };
+
+/** The `public_key` of a request for a certificate, in canonical PEM. Throws INVALID_REQUEST. */
+export function requestedKey(cryptography: Cryptography, action: string, text: string): string {
+  if (text.includes("PRIVATE KEY")) throw invalidRequest(action, "public_key is a private key", "generate a new key");
+  let publicKey: string;
+  try {
+    publicKey = cryptography.publicKeyOf(text);
+  } catch {
+    throw invalidRequest(action, "public_key is not a public key in PEM format");
+  }
+  if (!cryptography.isUsableKey(publicKey)) throw invalidRequest(action, `public_key must be ${usableKeys}`);
+  return publicKey;
+}
 
 function identityOf(cert: string): CertificateIdentity | null {
   try {

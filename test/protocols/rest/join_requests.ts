@@ -1,5 +1,5 @@
 /** Exercises the routes under `/v1/join` for the OpenAPI test. */
-import { X509Certificate } from "node:crypto";
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { expect } from "bun:test";
 import { newPrivateKey, publicKeyOf } from "../../../src/net/tls/keys.ts";
 import { ByteWriter } from "../../../src/lib/bytes/byte_writer.ts";
@@ -41,7 +41,12 @@ export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promi
   await ask("POST /v1/join/tokens", 200, { token, ttl_ms: 60_000 });
   for (const path of ["", "/members", "/tokens"]) await ask(`GET /v1/join${path}`, 200);
   for (const path of ["", "/tokens"]) await ask(`POST /v1/join${path}`, 413, " ".repeat(20_000));
-  await ask("POST /v1/join", 400, { ...valid, public_key: "none" });
+  const unusableKeys = [
+    generateKeyPairSync("rsa", { modulusLength: 1024 }),
+    generateKeyPairSync("ec", { namedCurve: "secp224r1" }),
+    generateKeyPairSync("x25519"),
+  ].map(({ publicKey }) => publicKey.export({ type: "spki", format: "pem" }));
+  for (const key of ["none", ...unusableKeys]) await ask("POST /v1/join", 400, { ...valid, public_key: key });
   await ask("POST /v1/join", 409, { ...valid, service: { host: "127.0.0.1", port: Number(new URL(url).port) } });
   expect(node.status(0).members.learners).toEqual([]);
   // A repeated request, as after a lost response, replaces the learner that never started.
@@ -65,7 +70,8 @@ export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promi
   await ask("POST /v1/certificates/revocations", 200, { serial: new X509Certificate(certificate).serialNumber });
   await ask("GET /v1/certificates", 200);
   const wanted = { user: "ada", public_key: joinBody.public_key };
-  await ask("POST /v1/certificates/issued", 400, { ...wanted, public_key: "none" });
+  for (const key of ["none", ...unusableKeys])
+    await ask("POST /v1/certificates/issued", 400, { ...wanted, public_key: key });
   await ask("POST /v1/certificates/issued", 200, { ...wanted, lifetime_ms: 60_000, renewable: false });
   await ask("POST /v1/context", 400, { machine: "" });
   await ask("POST /v1/context", 200, { machine: "web-1" });

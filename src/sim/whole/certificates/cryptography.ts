@@ -30,6 +30,7 @@ export class SimCryptography implements Cryptography {
 
   readonly newPrivateKey = (): string => `private-key-${++this.keys}`;
   readonly publicKeyOf = (key: string): string => key.replace("private-", "");
+  readonly isUsableKey = (): boolean => true;
   readonly keyIdOf = (cert: string): string => this.parse(cert).publicKey;
   readonly idOfPublicKey = (publicKey: string): string => publicKey;
   readonly publicKeyIn = ({ chain: [leaf = ""] }: Pick<ClientCertificate, "chain">): string => this.keyIdOf(leaf);
