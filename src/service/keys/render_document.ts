@@ -34,8 +34,9 @@ export interface Rendering {
 
 export const readAction = "read the document";
 
-/** What a key or a null counts towards the limit, besides its bytes. */
+/** What a key, a null or a folder counts towards the limit, besides its bytes. */
 const memberBytes = 128;
+const slash = 0x2f;
 const partLength = 64 * 1024;
 
 /** The keys and values of a document, and its text. It is the limit of an import. Bytes. */
@@ -60,12 +61,14 @@ class KeysReader {
   private bytes = 0;
   /** What the call has reserved, without its last page. */
   private heldBytes: number;
+  private lastKey: Uint8Array;
 
   constructor(
     private readonly call: Call,
     private readonly request: DocumentRequest,
   ) {
     this.heldBytes = call.memory?.bytes ?? 0;
+    this.lastKey = request.prefix;
   }
 
   /** Null as soon as the keys exceed the limit. */
@@ -109,7 +112,11 @@ class KeysReader {
 
   private async admit(members: readonly { readonly key: Uint8Array; readonly value?: Uint8Array }[]): Promise<boolean> {
     const { context, memory, deadline } = this.call;
-    const bytes = members.reduce((sum, { key, value }) => sum + memberBytes + key.length + (value?.length ?? 0), 0);
+    let bytes = 0;
+    for (const { key, value } of members) {
+      bytes += memberBytes * (1 + newFolders(key, this.lastKey)) + key.length + (value?.length ?? 0);
+      this.lastKey = key;
+    }
     if ((this.bytes += bytes) > bytesMaxOf(context.limits)) return false;
     memory?.resize(this.heldBytes);
     if ((await memory?.take(costOf("document", { bytes }), deadline)) === false) throw noMemoryError(readAction);
@@ -117,6 +124,14 @@ class KeysReader {
     await spend(members.length);
     return true;
   }
+}
+
+/** The folders of `key` that `previous` is not in. Each can become an object. Keys arrive in order, so each folder is new once. */
+function newFolders(key: Uint8Array, previous: Uint8Array): number {
+  let [at, count] = [0, 0];
+  while (at < key.length && key[at] === previous[at]) at++;
+  for (; at < key.length; at++) if (key[at] === slash) count++;
+  return count;
 }
 
 async function resultOf(keys: TypedKeys, limits: ServiceLimits): Promise<JsonDocument | ProaError> {
@@ -160,7 +175,7 @@ function noKeys(): ProaError {
 }
 
 function tooLarge(limits: ServiceLimits): ProaError {
-  const limit = `this node's limit of ${sizeText(bytesMaxOf(limits))}, in which each key counts ${memberBytes} bytes more`;
+  const limit = `this node's limit of ${sizeText(bytesMaxOf(limits))}, in which each key and each folder counts ${memberBytes} bytes more`;
   return new ProaError("TOO_LARGE", `Cannot ${readAction}: it exceeds ${limit}`, {
     hint: "use a longer prefix, or list the keys with /v1/kv",
   });

@@ -67,6 +67,20 @@ test("a prefix without a document is an error that names its cause", () =>
     expect((await read(leader, "prefix=both/")).body).toBe('{"a":{"b":"2"}}');
   }));
 
+test("the limit counts each folder below the prefix once", () =>
+  inVirtualTime({ nodes: 1, limits: { rangeResponseBytesMax: 4096 } }, async ({ client, leader }) => {
+    const deep = "a/".repeat(20);
+    for (const name of ["a", "b", "c"]) {
+      await client.put(`shared/${deep}${name}`, "1");
+      await client.put(`apart/${name}/${deep}x`, "1");
+    }
+    await client.apply("nulls/", { x: 1, [`a/${deep}`]: null, [`b/${deep}`]: null });
+    await client.put(`${deep}${deep}x`, "1");
+    for (const prefix of ["shared/", deep + deep]) expect((await read(leader, `prefix=${prefix}`)).status).toBe(200);
+    for (const prefix of ["apart/", "nulls/"])
+      expect(await read(leader, `prefix=${prefix}`)).toMatchObject(failure(413, "each folder"));
+  }));
+
 test("a wait ends with the next different document, or with 304 after its time", () =>
   inVirtualTime(async ({ client, follower, world }) => {
     const first = read(follower, waiting);
