@@ -10,11 +10,11 @@
  */
 import { Rights } from "../auth/rights.ts";
 import { decode } from "../lib/bytes/codec.ts";
+import { SortedKeys } from "../lib/collections/sorted_keys.ts";
 import type { ProaError } from "../lib/errors.ts";
 import { displayKey } from "../lib/text/key_text.ts";
 import {
   anyValue,
-  keysAbove,
   type HandPut,
   type Misfit,
   misfitError,
@@ -55,8 +55,8 @@ interface Retyping {
   readonly group: GroupId;
   /** The types that it may set, by {@link keyText}. Either branch of a transaction may set one. */
   readonly types: ReadonlyMap<string, readonly ValueType[]>;
-  /** The folders of those keys. */
-  readonly folders: ReadonlySet<string>;
+  /** The keys of `types`. */
+  readonly keys: SortedKeys;
   /** False if it only has contested puts. Otherwise it may be the first deployment of a prefix. */
   readonly changesRecords: boolean;
   /** The prefixes that it may deploy. */
@@ -101,7 +101,7 @@ export class TypeGuard {
       types,
       changesRecords,
       prefixes,
-      folders: new Set(types.keys().flatMap(keysAbove)),
+      keys: new SortedKeys(types.keys()),
     };
     if (retyping !== null) this.inFlight.add(retyping);
     const end: TypedWrite["end"] = (outcome, done) => {
@@ -168,17 +168,19 @@ function handPutOf(put: CommandCursor): HandPut {
   return { key: put.keyText(), value: put.valueView(), hasLease: put.lease > 0 || put.ttlMs > 0 };
 }
 
-function mayRefuse({ types, folders, prefixes }: Retyping, { key, value, hasLease }: HandPut): boolean {
+function mayRefuse({ types, keys, prefixes }: Retyping, { key, value, hasLease }: HandPut): boolean {
   const own = types.get(key);
   if (own?.some((type) => !fitsType(type, value)) === true) return true;
   if (hasLease) return own !== undefined || prefixes.some((prefix) => key.startsWith(prefix));
-  return folders.has(key) || keysAbove(key).some((folder) => types.has(folder));
+  return keys.hasBelow(key) || keys.above(key).length > 0;
 }
 
 /** The records of `index`, with other values. */
 function withValues(index: TypeIndex, valueOf: RecordedKeys["valueOf"]): RecordedKeys {
   return {
     recordOf: (key) => index.recordOf(key),
+    recordedAbove: (key) => index.recordedAbove(key),
+    keysAbove: (key) => index.keysAbove(key),
     recordsBelow: (key) => index.recordsBelow(key),
     keysBelow: (key) => index.keysBelow(key),
     isDeployed: (key) => index.isDeployed(key),

@@ -5,6 +5,7 @@
 import sortedBtree from "sorted-btree";
 import { crc32 } from "../lib/bytes/checksum.ts";
 import { encode } from "../lib/bytes/codec.ts";
+import { keysAboveIn } from "../lib/collections/sorted_keys.ts";
 import { defaultExport } from "../lib/commonjs.ts";
 import { pageSize } from "../lib/simulation.ts";
 import { type KeyType, sameKeyType } from "../lib/documents/value_types.ts";
@@ -64,6 +65,12 @@ export class KeyTypes {
   /** The record of a key, given as {@link keyText}, at a revision that is not compacted. */
   at(key: string, revision = Infinity): KeyType | null {
     return versionAt(this.newest.get(key) ?? null, revision)?.type ?? null;
+  }
+
+  /** The keys above `key` that have a version, the shortest first. */
+  above(key: string): readonly string[] {
+    const { newest } = this;
+    return keysAboveIn(key, (start) => newest.getPairOrNextHigher(start)?.[0]);
   }
 
   /** The current records of a range, in order. */

@@ -1,5 +1,6 @@
 /** What a leader needs to check a put against the recorded types. */
 import { prefixEnd } from "../lib/bytes/key_order.ts";
+import { keysAboveIn } from "../lib/collections/sorted_keys.ts";
 import { anyValue, type RecordedKeys } from "../lib/documents/misfits.ts";
 import type { KeyType } from "../lib/documents/value_types.ts";
 import { type CommandCursor, keyBytes, type KeyRange, keyText, type OnceRequest } from "../wire/mod.ts";
@@ -31,6 +32,10 @@ export class TypeIndex implements RecordedKeys {
     return this.state.keys.types.at(key);
   }
 
+  recordedAbove(key: string): Iterable<string> {
+    return this.state.keys.types.above(key);
+  }
+
   recordsBelow(key: string): Iterable<readonly [string, KeyType]> {
     return this.state.keys.types.currentIn(rangeBelow(key));
   }
@@ -42,6 +47,18 @@ export class TypeIndex implements RecordedKeys {
     if (row === noRow || keys.versions.metadata(row).lease !== 0) return null;
     const isAtHand = keys.versions.largeBytes(row) === 0 && keys.versions.absentChecksum(row) === null;
     return isAtHand ? keys.versions.value(row).slice() : anyValue;
+  }
+
+  keysAbove(key: string): Iterable<string> {
+    const { keys } = this.state;
+    return keysAboveIn(key, (start) => {
+      let first: string | undefined;
+      keys.scan({ start: keyBytes(start), end: null }, (one) => {
+        first = keyText(keys.table.bytes(one));
+        return false;
+      });
+      return first;
+    });
   }
 
   *keysBelow(key: string): Iterable<string> {

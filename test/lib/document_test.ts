@@ -1,6 +1,6 @@
 /** `documentOf`: keys and their recorded types become the document that was applied. */
 import { expect, test } from "bun:test";
-import { documentOf, type Leaf, leafValue, type Mapping } from "../../src/lib/documents/document.ts";
+import { documentOf, documentSteps, type Leaf, leafValue, type Mapping } from "../../src/lib/documents/document.ts";
 import { type KeyType, keyTypeOf } from "../../src/lib/documents/value_types.ts";
 import { keyText } from "../../src/wire/mod.ts";
 
@@ -96,4 +96,10 @@ test("an error names the key that is also a parent, or is nested too deeply", ()
     /^Cannot read app\/db as part of a document: it has both a value and keys below it, such as app\/db\/host$/,
   );
   expect(() => read({ ["a/".repeat(1001)]: ["1"] })).toThrow("nested too deeply");
+});
+
+test("a step builds few mappings, however deep the keys are", () => {
+  const keys = Array.from({ length: 100 }, (_, at) => Buffer.from(at + "/a".repeat(900)));
+  const items = keys.map((key) => ({ key, value: key, lease: 0 }));
+  expect([...documentSteps({ prefix: new Uint8Array(), items, types: new Map() })].length).toBeGreaterThan(50);
 });

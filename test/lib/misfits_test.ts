@@ -1,5 +1,6 @@
 /** The rule for puts by hand agrees with the reader of documents. */
 import { expect, test } from "bun:test";
+import { keysAboveIn, SortedKeys } from "../../src/lib/collections/sorted_keys.ts";
 import { DocumentError, documentOf } from "../../src/lib/documents/document.ts";
 import { misfitOf, type RecordedKeys } from "../../src/lib/documents/misfits.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -15,6 +16,51 @@ function isDocument(values: ReadonlyMap<string, Uint8Array>, types: ReadonlyMap<
     throw error;
   }
 }
+
+/** Calls `onLookup` for each search of an index. */
+function recordedKeys(
+  values: ReadonlyMap<string, Uint8Array>,
+  types: ReadonlyMap<string, KeyType>,
+  onLookup = (): unknown => null,
+): RecordedKeys {
+  const counted =
+    <Found>(find: (key: string) => Found) =>
+    (key: string): Found => {
+      onLookup();
+      return find(key);
+    };
+  const [stored, recorded] = [new SortedKeys(values.keys()), new SortedKeys(types.keys())];
+  const firstStored = counted((start) => stored.firstFrom(start));
+  const firstRecorded = counted((start) => recorded.firstFrom(start));
+  return {
+    recordOf: counted((key) => types.get(key) ?? null),
+    recordedAbove: (key) => keysAboveIn(key, firstRecorded),
+    recordsBelow: counted((key) => [...types].filter(([other]) => other.startsWith(`${key}/`))),
+    valueOf: counted((key) => values.get(key) ?? null),
+    keysAbove: (key) => keysAboveIn(key, firstStored),
+    keysBelow: counted((key) => stored.below(key)),
+    isDeployed: () => true,
+  };
+}
+
+const deep = "/a".repeat(2000);
+
+test.each([
+  ["outside the records", `web${deep}`, null],
+  ["of a recorded key", `app/nested${deep}`, null],
+  ["beside a recorded key", `app/nested${deep}b`, null],
+  ["below a short key", `app/short${deep}`, "parent"],
+  ["below a deep key", `app/nested${deep}${deep}`, "parent"],
+  ["below a name with slashes", `app/name${deep}${deep}`, null],
+] as const)("a put with thousands of slashes %s takes few lookups", (_, key, kind) => {
+  const paths = [["app", "short"], `app/nested${deep}`.split("/"), ["app", `name${deep}`]];
+  const types = new Map(paths.map((names) => [names.join("/"), keyTypeOf("string", names)]));
+  const value = Buffer.from("x");
+  let lookups = 0;
+  const keys = recordedKeys(new Map(types.keys().map((one) => [one, value])), types, () => lookups++);
+  expect(misfitOf({ key, value, hasLease: false }, keys)?.kind ?? null).toBe(kind);
+  expect(lookups).toBeLessThan(50);
+});
 
 test("a put beside applied keys is refused exactly if they would form no document", () => {
   const random = seededRandom(1);
@@ -32,13 +78,7 @@ test("a put beside applied keys is refused exactly if they would form no documen
       types.set(key, keyTypeOf(type, names));
       if (type !== "null" && pick(random, [true, true, false])) values.set(key, Buffer.from("{}"));
     }
-    const keys: RecordedKeys = {
-      recordOf: (key) => types.get(key) ?? null,
-      recordsBelow: (key) => [...types].filter(([other]) => other.startsWith(`${key}/`)),
-      valueOf: (key) => values.get(key) ?? null,
-      keysBelow: (key) => values.keys().filter((other) => other.startsWith(`${key}/`)),
-      isDeployed: () => true,
-    };
+    const keys = recordedKeys(values, types);
     const put = {
       key: drawNames().join("/"),
       value: Buffer.from(pick(random, ["", "x", "{}", '{"a":1}'])),

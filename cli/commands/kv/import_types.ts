@@ -4,6 +4,7 @@ import type { Client } from "../../../src/client/client.ts";
 import { readDeployments, readTypes } from "../../../src/client/keys/types.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { prefixEnd } from "../../../src/lib/bytes/key_order.ts";
+import { SortedKeys } from "../../../src/lib/collections/sorted_keys.ts";
 import { displayKey } from "../../../src/lib/text/key_text.ts";
 import { anyValue, keysAbove, misfitError, misfitOf, type RecordedKeys } from "../../../src/lib/documents/misfits.ts";
 import type { KeyType } from "../../../src/lib/documents/value_types.ts";
@@ -11,8 +12,7 @@ import { keyBytes, keyText } from "../../../src/wire/mod.ts";
 import { isSkipped } from "./import_leases.ts";
 
 export class ImportTypes {
-  /** The recorded keys below each folder. */
-  private readonly below = new Map<string, string[]>();
+  private readonly recorded: SortedKeys;
   /** The values that have been read, or that the import writes or deletes. */
   private readonly values = new Map<string, Uint8Array | null>();
   private readonly keys: RecordedKeys;
@@ -35,18 +35,20 @@ export class ImportTypes {
     private readonly records: ReadonlyMap<string, KeyType>,
     private readonly prefixes: readonly string[],
   ) {
-    const { below, values } = this;
-    for (const key of records.keys()) for (const folder of keysAbove(key)) below.getOrInsert(folder, []).push(key);
+    const { values } = this;
+    const recorded = (this.recorded = new SortedKeys(records.keys()));
     this.keys = {
       recordOf: (key) => records.get(key) ?? null,
+      recordedAbove: (key) => recorded.above(key),
       *recordsBelow(key) {
-        for (const one of below.get(key) ?? []) {
+        for (const one of recorded.below(key)) {
           const record = records.get(one);
           if (record !== undefined) yield [one, record];
         }
       },
       valueOf: (key) => (values.has(key) ? (values.get(key) ?? null) : anyValue),
-      keysBelow: (key) => below.get(key) ?? [],
+      keysAbove,
+      keysBelow: (key) => recorded.below(key),
       isDeployed: (key) => prefixes.some((one) => key.startsWith(one)),
     };
   }
@@ -66,7 +68,7 @@ export class ImportTypes {
         const stored = await this.client.get(keyBytes(misfit.other)).catch(nullIfForbidden);
         values.set(misfit.other, stored?.lease === 0 ? stored.value : null);
       }
-      const isRelated = this.records.has(put.key) || this.below.has(put.key) || values.has(put.key);
+      const isRelated = this.records.has(put.key) || this.recorded.hasBelow(put.key) || values.has(put.key);
       if (isRelated && command.ifRevision === null) values.set(put.key, put.hasLease ? null : put.value);
     }
   }
@@ -74,11 +76,8 @@ export class ImportTypes {
   /** Those of `deleted` that could be in the way of `pairs`. */
   obstacles<Item extends { readonly key: Uint8Array }>(pairs: readonly Pair[], deleted: readonly Item[]): Item[] {
     if (this.records.size === 0) return [];
-    const written = new Set(pairs.filter((pair) => !isSkipped(pair)).map(({ command }) => keyText(command.key)));
-    const folders = new Set(written.values().flatMap(keysAbove));
-    return deleted.filter(
-      ({ key }) => folders.has(keyText(key)) || keysAbove(keyText(key)).some((one) => written.has(one)),
-    );
+    const written = new SortedKeys(pairs.filter((pair) => !isSkipped(pair)).map(({ command }) => keyText(command.key)));
+    return deleted.filter(({ key }) => written.hasBelow(keyText(key)) || written.above(keyText(key)).length > 0);
   }
 }
 

@@ -2,10 +2,11 @@
  * Decides which types an apply records. Pure. A record takes effect only with the write of a key, so this file also chooses
  * the unchanged keys that are written again for the records.
  */
+import { assert } from "../../lib/assert.ts";
 import { type KeyType, sameKeyType } from "../../lib/documents/value_types.ts";
 import { keyBytes, keyText, type TypeChange } from "../../wire/mod.ts";
 import type { KeyDecision, WantedPuts } from "./planner.ts";
-import { foldersOf } from "../../lib/text/key_text.ts";
+import { SortedKeys } from "../../lib/collections/sorted_keys.ts";
 
 /** A record that differs from the stored one, or that of an added key. */
 export interface PlannedRecord extends TypeChange {
@@ -94,22 +95,17 @@ export function neighboursOf<Planned extends { readonly key: Uint8Array }>(
   { written, unchanged }: Readonly<Record<"written" | "unchanged", readonly Planned[]>>,
 ): readonly Planned[] {
   if (nulls.length === 0) return [];
-  const writtenFolders = new Set(written.flatMap(({ key }) => foldersAround(key)));
-  const firstKeys = new Map<string, Planned>();
-  for (const planned of unchanged)
-    for (const folder of foldersAround(planned.key)) firstKeys.getOrInsert(folder, planned);
+  const writtenKeys = new SortedKeys(written.map(({ key }) => keyText(key)));
+  const candidates = new Map(unchanged.map((planned) => [keyText(planned.key), planned]));
+  const unchangedKeys = new SortedKeys(candidates.keys());
   const neighbours: Planned[] = [];
-  for (const { key } of nulls) {
-    const nearest = foldersAround(key).find((folder) => writtenFolders.has(folder) || firstKeys.has(folder));
-    const neighbour = nearest === undefined || writtenFolders.has(nearest) ? undefined : firstKeys.get(nearest);
-    if (neighbour === undefined) continue;
+  for (const name of nulls.map(({ key }) => keyText(key))) {
+    const nearest = unchangedKeys.sharedFolder(name);
+    if (nearest === null || nearest.length <= (writtenKeys.sharedFolder(name)?.length ?? -1)) continue;
+    const neighbour = candidates.get(unchangedKeys.firstFrom(nearest) ?? "");
+    assert(neighbour !== undefined, "a shared folder has no key");
     neighbours.push(neighbour);
-    for (const folder of foldersAround(neighbour.key)) writtenFolders.add(folder);
+    writtenKeys.add(keyText(neighbour.key));
   }
   return neighbours;
-}
-
-/** Innermost first. The last folder is the empty prefix. */
-function foldersAround(key: Uint8Array): readonly string[] {
-  return ["", ...foldersOf(keyText(key))].reverse();
 }

@@ -44,7 +44,8 @@ export type Divider = (leaf: Leaf, folder: readonly string[], rest: string) => r
 
 /** Deeper mappings would overflow the stack of recursive code. */
 const depthMax = 1000;
-const stepKeys = 128;
+/** The work of one step. A key counts 1, and 1 more for each 32 characters, which may be 32 mappings. */
+const stepWorkMax = 128;
 const nestAll: Divider = (_leaf, _folder, rest) => rest.split("/");
 const noRecord: KeyType = { type: "text", slashes: [], numbers: [] };
 const noBytes = new Uint8Array();
@@ -70,11 +71,11 @@ export function documentOf(keys: TypedKeys, divide?: Divider): Mapping {
 /** {@link documentOf} in short steps, between which the caller can pause. `keys` must not change meanwhile. */
 export function* documentSteps(keys: TypedKeys, divide = nestAll): Generator<void, Mapping, void> {
   const start = utf8Text(keys.prefix)?.length ?? 0;
-  let count = 0;
+  const endsStep = stepCounter();
   const entries: { readonly leaf: Leaf; readonly record: KeyType | undefined }[] = [];
   const replacedNulls = new Set<string>();
   for (const item of keys.items) {
-    if (++count % stepKeys === 0) yield;
+    if (endsStep(item.key.length)) yield;
     if (!isInDocument(item)) continue;
     const key = utf8Text(item.key);
     if (key === null) throw new DocumentError(item.key, "the key is not UTF-8");
@@ -89,9 +90,9 @@ export function* documentSteps(keys: TypedKeys, divide = nestAll): Generator<voi
   }
 
   const root: Mapping = new Map();
-  let folders: ReadonlyMap<string, readonly string[]> | undefined;
+  let folders: Folder | undefined;
   for (const { leaf, record } of entries.sort((a, b) => (a.leaf.key < b.leaf.key ? -1 : 1))) {
-    if (++count % stepKeys === 0) yield;
+    if (endsStep(leaf.key.length)) yield;
     const path = leaf.key.slice(start);
     if (record !== undefined) {
       insert(root, namesOf(path, record), leaf);
@@ -168,26 +169,49 @@ function taggedJson(json: string, numbers: readonly number[]): string {
   return tagged + json.slice(end);
 }
 
+function stepCounter(): (keyLength: number) => boolean {
+  let work = 0;
+  return (keyLength) => {
+    work = (work >= stepWorkMax ? 0 : work) + 1 + (keyLength >> 5);
+    return work >= stepWorkMax;
+  };
+}
+
+/** A tree with one level for each slash, so that its size is linear in the length of the keys. */
+interface Folder {
+  inner: Map<string, Folder> | null;
+  /** The first `depth` of these names lead to the folder. */
+  names: readonly string[];
+  /** 0 if no record ends a name here. */
+  depth: number;
+}
+
 /** The names of each recorded path, and of the paths above it. The record of a deleted key counts too. */
-function* recordedFolders(
-  types: TypedKeys["types"],
-  start: number,
-): Generator<void, Map<string, readonly string[]>, void> {
-  const folders = new Map<string, readonly string[]>();
-  let count = 0;
+function* recordedFolders(types: TypedKeys["types"], start: number): Generator<void, Folder, void> {
+  const newFolder = (): Folder => ({ inner: null, names: [], depth: 0 });
+  const root = newFolder();
+  const endsStep = stepCounter();
   for (const [bytes, record] of types) {
-    if (++count % stepKeys === 0) yield;
-    let path = textOfKey(bytes)?.slice(start) ?? "";
-    const mayHoldKeys = record.type === "mapping" || record.type === "null";
-    if (!mayHoldKeys && record.slashes[0] !== 0 && folders.has(path.slice(0, path.lastIndexOf("/")))) continue;
-    let names = namesOf(path, record);
-    for (let isLeaf = true; names.length > 0 && (isLeaf || !folders.has(path)); isLeaf = false) {
-      if (!isLeaf || mayHoldKeys) folders.set(path, names);
-      path = path.slice(0, -1 - (names.at(-1)?.length ?? 0));
-      names = names.slice(0, -1);
+    if (endsStep(bytes.length)) yield;
+    const names = namesOf(textOfKey(bytes)?.slice(start) ?? "", record);
+    let folder = root;
+    const ends = (mayHoldKeys(record) ? names : names.slice(0, -1)).map((name) => {
+      for (const part of name.split("/")) folder = (folder.inner ??= new Map()).getOrInsertComputed(part, newFolder);
+      return folder;
+    });
+    for (let end = ends.pop(); end !== undefined; end = ends.pop()) {
+      const depth = ends.length + 1;
+      if (end.depth > 0 && depth < names.length) break;
+      end.names = names;
+      end.depth = depth;
     }
   }
-  return folders;
+  return root;
+}
+
+/** Whether the key of `record` is a recorded folder itself. */
+export function mayHoldKeys(record: KeyType | null): boolean {
+  return record?.type === "mapping" || record?.type === "null";
 }
 
 function textOfKey(bytes: string): string | null {
@@ -195,12 +219,15 @@ function textOfKey(bytes: string): string | null {
 }
 
 /** The names of the innermost recorded folder that holds `path`, and the remainder of the path. */
-function withinFolder(path: string, folders: ReadonlyMap<string, readonly string[]>): [readonly string[], string] {
-  for (let end = folders.size === 0 ? -1 : path.length - 1; end >= 0; end--) {
-    const names = path[end] === "/" ? folders.get(path.slice(0, end)) : undefined;
-    if (names !== undefined) return [names, path.slice(end + 1)];
+function withinFolder(path: string, root: Folder): [readonly string[], string] {
+  let [innermost, restStart] = [root, 0];
+  let folder: Folder | undefined = root;
+  for (let start = 0, end = path.indexOf("/"); end !== -1; start = end + 1, end = path.indexOf("/", start)) {
+    folder = folder.inner?.get(path.slice(start, end));
+    if (folder === undefined) break;
+    if (folder.depth > 0) [innermost, restStart] = [folder, end + 1];
   }
-  return [[], path];
+  return [innermost.names.slice(0, innermost.depth), path.slice(restStart)];
 }
 
 /** A parent precedes the keys below it. A null and the mark of a folder give way to a value. */

@@ -1,5 +1,6 @@
 /** Which puts by hand contradict what an apply has recorded. The leader and `kv import` share this rule. */
-import { isInDocument, leafOf, mayGainMembers } from "./document.ts";
+import { isInDocument, leafOf, mayGainMembers, mayHoldKeys } from "./document.ts";
+import { commonLength, leadingCount } from "../collections/sorted_keys.ts";
 import { ProaError } from "../errors.ts";
 import { displayKey, foldersOf, keyBytes } from "../text/key_text.ts";
 import { fitsType, type KeyType, namesOf, type ValueType } from "./value_types.ts";
@@ -7,10 +8,14 @@ import { fitsType, type KeyType, namesOf, type ValueType } from "./value_types.t
 /** What the rule reads. A key is its `keyText`, which has one character for each byte. */
 export interface RecordedKeys {
   recordOf(key: string): KeyType | null;
+  /** The recorded keys that, with a slash, start `key`; the shortest first. It may list keys without a record. */
+  recordedAbove(key: string): Iterable<string>;
   /** The records of the keys that start with `key` and a slash. */
   recordsBelow(key: string): Iterable<readonly [string, KeyType]>;
   /** Null if the key does not exist, or has a lease. */
   valueOf(key: string): Uint8Array | null;
+  /** The keys that, with a slash, start `key`; the shortest first. It may list keys without a value. */
+  keysAbove(key: string): Iterable<string>;
   /** The keys that start with `key` and a slash. It may list keys without a value. */
   keysBelow(key: string): Iterable<string>;
   /** Whether `key` lies in a deployed prefix. Records do not tell where their document begins, so a folder may be outside it. */
@@ -41,7 +46,7 @@ export function misfitOf({ key, value, hasLease }: HandPut, keys: RecordedKeys):
     return isApplied && keys.valueOf(key) !== null ? { kind: "lease", other: key } : null;
   }
   if (marksFolder(key, value, keys)) return null;
-  for (const other of keysAbove(key)) {
+  for (const other of record === null ? keys.recordedAbove(key) : keys.keysAbove(key)) {
     const stored = (record ?? keys.recordOf(other)) === null ? null : keys.valueOf(other);
     if (stored !== null && !mayBeFolder(other, stored, keys) && holds(pathOf(other, keys), key, keys))
       return { kind: "parent", other };
@@ -87,22 +92,44 @@ function startsWith(names: readonly string[], start: readonly string[]): boolean
 function pathOf(key: string, keys: RecordedKeys): readonly string[] {
   const record = keys.recordOf(key);
   if (record !== null) return namesOf(key, record);
-  for (const folder of keysAbove(key).toReversed()) {
-    const names = recordedFolder(folder, keys);
-    if (names !== null) return [...names, ...key.slice(folder.length + 1).split("/")];
-  }
-  return key.split("/");
+  const end = recordedFolderEnd(key, keys);
+  const names = end === -1 ? [] : recordedFolder(key.slice(0, end), keys);
+  return [...names, ...key.slice(end + 1).split("/")];
 }
 
-function recordedFolder(folder: string, keys: RecordedKeys): readonly string[] | null {
-  const own = keys.recordOf(folder);
+/** The position of the slash after the innermost recorded folder of `key`, or -1. It makes no lookup for each slash. */
+function recordedFolderEnd(key: string, keys: RecordedKeys): number {
+  let end = -1;
+  for (const other of keys.recordedAbove(key)) if (mayHoldKeys(keys.recordOf(other))) end = other.length;
+  const firstBelow = (folder: string) => Iterator.from(keys.recordsBelow(folder)).find(() => true);
+  const folders = keysAbove(key);
+  const innermost = folders[leadingCount(folders, (folder) => firstBelow(folder) !== undefined) - 1];
+  if (innermost === undefined) return end;
+  const endIn = ([other, record]: readonly [string, KeyType]): number =>
+    namesWithin(commonLength(key, other) - 1, other, record).end;
+  const first = firstBelow(innermost);
+  if (first !== undefined) end = Math.max(end, endIn(first));
+  if (end >= innermost.length) return end;
+  // The later slashes belong to a name of the first record, but may nest in another record.
+  for (const entry of keys.recordsBelow(key.slice(0, key.indexOf("/", end + 1))))
+    if ((end = Math.max(end, endIn(entry))) === innermost.length) break;
+  return end;
+}
+
+function recordedFolder(folder: string, keys: RecordedKeys): readonly string[] {
   for (const [key, record] of keys.recordsBelow(folder)) {
-    const names = namesOf(key, record);
-    let length = key.length;
-    while (length > folder.length) length -= 1 + (names.pop()?.length ?? 0);
-    if (length === folder.length) return names;
+    const { names, end } = namesWithin(folder.length, key, record);
+    if (end === folder.length) return names;
   }
-  return own?.type === "mapping" || own?.type === "null" ? namesOf(folder, own) : null;
+  return namesOf(folder, keys.recordOf(folder) ?? { slashes: [] });
+}
+
+/** The names of `key` that lie within its first `length` characters, and where they end; -1 for none. */
+function namesWithin(length: number, key: string, record: KeyType): { names: readonly string[]; end: number } {
+  const names = namesOf(key, record);
+  let end = key.length;
+  while (end > length) end -= 1 + (names.pop()?.length ?? 0);
+  return { names, end };
 }
 
 const expectations: Partial<Record<ValueType, string>> = {

@@ -42,11 +42,11 @@ export function keyTypeOf(type: ValueType, names: readonly string[] = [], number
 export function namesOf(key: string, { slashes }: Pick<KeyType, "slashes">): string[] {
   const parts = key.split("/");
   if (slashes.length === 0) return parts;
-  for (const position of slashes.toReversed()) {
-    const after = parts.length - 1 - position;
-    if (after > 0) parts.splice(after - 1, 2, `${parts[after - 1]}/${parts[after]}`);
-  }
-  return parts;
+  const inNames = new Set(slashes);
+  const names: string[] = [];
+  for (const [at, part] of parts.entries())
+    names.push(at > 0 && inNames.has(parts.length - 1 - at) ? `${names.pop()}/${part}` : part);
+  return names;
 }
 
 /** Null stands for a key without a record. */

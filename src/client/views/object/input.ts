@@ -1,4 +1,5 @@
 /** The object that a schema validates: the document of a prefix, as plain values. Most puts and deletes update it in place. */
+import { SortedKeys } from "../../../lib/collections/sorted_keys.ts";
 import { DocumentError, documentOf, type Leaf, leafOf, type Mapping } from "../../../lib/documents/document.ts";
 import { utf8Text } from "../../../lib/text/key_text.ts";
 import { numberOf } from "../../../lib/documents/value_types.ts";
@@ -42,8 +43,11 @@ export class Input {
     private readonly state: TypedState,
     declared: Declared,
   ) {
-    let stored: ReadonlySet<string> | undefined;
-    const exists = (key: string): boolean => (stored ??= pathsOf(state.items)).has(key);
+    let stored: SortedKeys | undefined;
+    const exists = (key: string): boolean => {
+      stored ??= new SortedKeys(state.items.map((item) => utf8Text(item.key) ?? ""));
+      return stored.has(key) || stored.hasBelow(key);
+    };
     try {
       this.document = documentOf(state, dividerFor(declared, exists));
     } catch (error) {
@@ -168,19 +172,6 @@ function mayEqual(member: Mapping | Leaf | undefined, constant: unknown): boolea
 
 /** Whether a value is a mapping, and an empty one, can decide the names of keys. */
 const openingOf = ({ text }: Leaf): string | undefined => /^\s*\{\s*\}?/.exec(text)?.[0];
-
-/** All keys, and the folders above them. */
-function pathsOf(items: readonly KeyValue[]): ReadonlySet<string> {
-  const paths = new Set<string>();
-  for (const item of items)
-    for (
-      let path = utf8Text(item.key) ?? "";
-      !paths.has(path);
-      path = path.slice(0, Math.max(0, path.lastIndexOf("/")))
-    )
-      paths.add(path);
-  return paths;
-}
 
 function copyOf(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
