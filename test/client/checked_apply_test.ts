@@ -1,6 +1,7 @@
 /** The result of a check decides about a deployment: a failed one is undone while it is in effect, and is never restored. */
 import { expect, test } from "bun:test";
 import { z } from "zod";
+import { undoApply } from "../../cli/commands/kv/apply_check.ts";
 import { applyKeys } from "../../src/client/apply/apply.ts";
 import { acceptApply, rejectApply } from "../../src/client/apply/check.ts";
 import { HistoryPin } from "../../src/client/history_pin.ts";
@@ -24,6 +25,7 @@ async function startCheck(client, values: Record<string, number>) {
   const { revision, plan } = await applyKeys({ store: client, clock: systemPlatform.clock }, request, pin.add({}));
   const applied = { prefix: "app/", wanted, revision, hasWritten: revision > plan.revision, pin };
   return {
+    applied,
     pass: () => acceptApply(client, applied),
     fail: async (through = client) => (await rejectApply(through, applied, "Undo")).kind,
   };
@@ -134,4 +136,12 @@ test("a check sees the first types of unchanged keys, and its failure removes th
     expect(await documentOf(client)).toEqual({ a: "1", b: "1" });
     const { conflicts } = await client.apply("app/", third, { failOnHotfix: true });
     expect(conflicts).toMatchObject([{ key: "a" }, { key: "b" }]);
+  }));
+
+test("an apply that stays in effect without a quorum does not exit as one that was not applied", () =>
+  inVirtualTime(async ({ client, cluster, follower, other }) => {
+    const { applied, pass } = await startCheck(client, first);
+    for (const { id } of [follower, other]) cluster.kill(id);
+    const errors = [await undoApply({ ...applied, client }, "the check exited with 1"), await rejection(pass())];
+    for (const error of errors) expect(error).toMatchObject({ exit: 4, applied: "yes" });
   }));

@@ -20,6 +20,7 @@ import { ValueSpool } from "./value_spool.ts";
 import { writeJson, writeText } from "./writers.ts";
 import { applyKeys, type ApplyOutcome } from "../../../src/client/apply/apply.ts";
 import { conflictsMax } from "../../../src/client/apply/conflicts.ts";
+import { lateError } from "../../../src/client/apply/late_errors.ts";
 import type { Plan } from "../../../src/client/apply/plan.ts";
 import { HistoryPin } from "../../../src/client/history_pin.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -90,16 +91,19 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     noteOmissions(input, deletionsOf(outcome.plan), context);
     await reportApply({ ...outcome, client, pairs, input }, request, context);
   };
+  const { revision } = outcome;
+  const hasWritten = outcome.kind === "unlisted" || revision > outcome.plan.revision;
   if (check !== null) {
     const { adoptAfterCheck, checkApply } = await import("./apply_check.ts");
-    const { revision } = outcome;
-    const hasWritten = outcome.kind === "unlisted" || revision > outcome.plan.revision;
     const applied = { client, pin, prefix: request.prefix, wanted, revision, hasWritten, report };
     await checkApply(applied, check, context);
     if (!request.noAdopt) await adoptAfterCheck(applied, wanted, context);
     return;
   }
-  await report();
+  await report().catch((error: unknown) => {
+    if (!hasWritten || !(error instanceof ProaError) || error.applied === "yes") throw error;
+    throw lateError(`The keys were applied at revision ${revision}, but cannot be listed`, error, {});
+  });
   if (outcome.kind === "unlisted") return;
   const { skipped } = outcome.plan;
   // A drift check reports every difference alike, unless it has asked to fail on a hotfix.

@@ -9,6 +9,7 @@ import { differenceCount } from "./apply_report.ts";
 import { kvCommand } from "./hints.ts";
 import { applyKeys, type ApplyRequest } from "../../../src/client/apply/apply.ts";
 import { acceptApply, type CheckedApply, rejectApply } from "../../../src/client/apply/check.ts";
+import { lateError } from "../../../src/client/apply/late_errors.ts";
 import type { Plan } from "../../../src/client/apply/plan.ts";
 import type { Refusal } from "../../../src/client/apply/refusals.ts";
 import type { Client } from "../../../src/client/client.ts";
@@ -43,7 +44,7 @@ export async function checkApply(
     cause = `the check could not run (${error.message})`;
   }
   if (ending?.status === 0 && !supervisor.stopped.aborted) return acceptApply(applied.client, applied);
-  const failure = await undo(applied, cause);
+  const failure = await undoApply(applied, cause);
   if (!supervisor.stopped.aborted) throw failure;
   const connected =
     failure.hint === undefined ? failure : failure.with({ hint: connectorOf(context)(failure.hintParts) });
@@ -87,7 +88,7 @@ function lineOf(command: string, { output }: Context): string {
 }
 
 /** Returns the error that says in which state the prefix is left. */
-async function undo(applied: ReportedApply, cause: string): Promise<ProaError> {
+export async function undoApply(applied: Omit<ReportedApply, "report">, cause: string): Promise<ProaError> {
   const { client, prefix, hasWritten } = applied;
   const outcome = await rejectApply(client, applied, `Undo: ${cause}`);
   const subject = hasWritten ? "The apply" : "The unchecked deployment";
@@ -109,10 +110,8 @@ async function undo(applied: ReportedApply, cause: string): Promise<ProaError> {
       : `${subject} was undone: ${cause}. Deployment ${earlier} ${state}, although it has failed its check too`;
   const repeat =
     revision && kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision, "--as-deployment"]);
-  return new ProaError(error.code, `${problem}. ${error.message}`, {
+  return lateError(problem, error, {
     hint: error.code === "PRECONDITION_FAILED" || !repeat ? error.hintParts : ["to repeat the undo: ", repeat],
-    applied: "yes",
-    cause: error,
   });
 }
 

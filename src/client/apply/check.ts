@@ -16,6 +16,7 @@ import { type DeployedPrefix, numberAt, numbered } from "../keys/deployments.ts"
 import { withRecords } from "../keys/txn.ts";
 import { readDeployments } from "../keys/types.ts";
 import { withLastWrite } from "../last_write.ts";
+import { lateError } from "./late_errors.ts";
 import { planApply, type RangeReader, type WantedKeys } from "./plan.ts";
 import { type UndoClient, undoRevision } from "./undo.ts";
 
@@ -56,8 +57,8 @@ export async function acceptApply(client: CheckClient, applied: CheckedApply): P
     if (differing.length === 0) await record(client, tested, "accepted");
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    const message = `The check has passed, but its result may not be recorded. ${error.message}`;
-    throw new ProaError(error.code, message, { ...effect, hint: "repeat the command", cause: error });
+    const state = "The check has passed, but its result may not be recorded";
+    throw lateError(state, error, { ...effect, hint: "repeat the command" });
   }
   const [first, ...others] = differing;
   if (first === undefined) return;
