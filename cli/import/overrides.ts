@@ -14,8 +14,8 @@ export interface Setting {
   readonly layer: number;
 }
 
-/** What a name stands for. An `item` or a `path` is the start of a longer name, as in `hosts[0]` and `db.host`. */
-type Role = "mapping" | "list" | "null" | "value" | "item" | "path";
+/** What a name stands for. An `item` or a `numbered` is the start of a longer name, as in `hosts[0]` and `hosts.0`. */
+type Role = "mapping" | "list" | "null" | "value" | "item" | "numbered";
 
 /** One way to write a name, the layers that use it, and the first setting of the result that uses it. */
 interface Spelling {
@@ -25,12 +25,10 @@ interface Spelling {
   kept: Setting | null;
 }
 
-/** Spring and .NET also nest by `.`, `:`, `__`, `[0]` and `NAME_0`. The last alternative is a top-level `hosts/0` of YAML. */
-const nestingSeparator = /\/|(\[\d+\]|(?:[.:]|__)(?=\d\d?(?!\d)))|[.:]|__|(?<=[A-Z])_(?=\d)|(?<=^\w+)\u0100(?=\d)/g;
+/** Spring and .NET index a list by `[0]` or `__0`, but also by `.0`, `:0`, `NAME_0`, and a top-level `hosts/0` of YAML. */
+const nestingSeparator = /\/|(\[\d+\]|__\d\d?(?!\d))|(?:(?<!\d)[.:]|(?<=[A-Z])_|(?<=^\w+)\u0100)\d\d?(?!\d)/g;
 /** A separator between two words. A separator between digits is kept, so that `1.11` is not `11.1`. */
 const innerSeparator = /([^-_.:/])(?:\]$|(?!(?<=\d).\d)(?:__|\]?[-_.:/[])(?=[^-_.:/]))/g;
-/** The longer names that mean a part of a name with that role. `log.level` is no part of the value `log`. */
-const entered: Partial<Record<Role, Role[]>> = { mapping: ["path", "item"], list: ["path", "item"], value: ["item"] };
 const hint = "use the same case and separators in both, nest by a mapping or a slash, and write a list whole";
 
 /** The name of the list, if `path` is an item such as `hosts[0]`, or is below one. */
@@ -63,15 +61,20 @@ export function rejectMissedOverrides(settings: readonly Setting[], kept: Readon
       for (const other of alike) {
         // A layer that has both spellings means two names.
         if (one.kept === null || other.kept === null || one.layers.some((at) => other.layers.includes(at))) continue;
-        const isMissed = one.text === other.text ? entered[one.role]?.includes(other.role) : one.role !== "path";
-        if (isMissed === true) throw missedOverride(one.kept, other.kept);
+        if (isSameSetting(one, other)) throw missedOverride(one.kept, other.kept);
       }
 }
 
-/** The path of `setting`, and each start of it that a separator follows. */
+/** Whether `other` respells `one`, or is an item of `one`. `URL_2` is an item only if `URL` is a list. */
+function isSameSetting(one: Spelling, other: Spelling): boolean {
+  if (one.role === "numbered" || other.role === "numbered") return one.role === "list";
+  return one.text !== other.text || (other.role === "item" && one.role !== "item" && one.role !== "null");
+}
+
+/** The path of `setting`, and each start of it that a slash or an index follows. */
 function* spellingsOf({ path, type }: Setting): Generator<readonly [string, Role]> {
   for (const { index, 0: separator, 1: item } of path.matchAll(nestingSeparator))
-    yield [path.slice(0, index), separator === "/" ? "mapping" : item === undefined ? "path" : "item"];
+    yield [path.slice(0, index), separator === "/" ? "mapping" : item === undefined ? "numbered" : "item"];
   yield [path, type?.type === "mapping" || type?.type === "list" || type?.type === "null" ? type.type : "value"];
 }
 

@@ -142,7 +142,6 @@ test("an override in another spelling is rejected, and other dotted names are ke
         expect(await merge("defaults.yaml -", `"${name}": ${value}`)).toMatch(
           /of input 2 would not override.*exit 2$/s,
         );
-    expect(await merge("- tree", "db.host.name: x")).toContain("would not override");
     expect(await merge("tree -", "db_user: x\na.b: x\na: {b: 2}")).toBe("a.b=x a/b=2 db/host=db3 db_user=x");
   }));
 

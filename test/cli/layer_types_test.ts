@@ -130,27 +130,15 @@ test("an apply asks for the format of an input without a name if its types depen
     expect(await documentFrom(["conf", text])).toEqual(document);
 });
 
-test("a name that respells a name of another layer, or a path into its mapping or list, is rejected", async () => {
-  const base = [
-    "yaml",
-    "Logging: {Level: a}\ndb: {host: a}\npool: {max-size: 1}\nhosts: [a]\nzones: a,b\ntags: {}",
-  ] as const;
+test("a name that respells a name of another layer, or an item of its list, is rejected", async () => {
+  const base = ["yaml", "Logging: {Level: a}\ndb: {host: a}\npool: {max-size: 1}\nhosts: [a]\nzones: a,b"] as const;
   const items = ["hosts", "zones"].flatMap((name) => [
     `${name.toUpperCase()}__0`,
     `${name}/0`,
     `${name}[0]`,
     `${name}/1/a`,
   ]);
-  const names = [
-    "LOGGING__LEVEL",
-    "DB_HOST",
-    "DB__PORT",
-    "db.port",
-    "DB/port",
-    "pool.maxSize",
-    "pool/maxSize",
-    "tags.a",
-  ];
+  const names = ["LOGGING__LEVEL", "DB_HOST", "DB__HOST", "db.host", "DB/port", "pool.maxSize", "pool/maxSize"];
   for (const name of [...names, ...items, "HOSTS_0"])
     await expect(documentFrom(base, ["properties", `${name}=x`]), name).rejects.toThrow(
       `app/${name} of input 2 would not override`,
@@ -172,6 +160,15 @@ test("names that only resemble each other are merged", async () => {
       { "10.0.11.1": 1, id: 1, "/v/2": 1, "h:8080": 1 },
     ],
     [{ db: { host: "a" } }, { db: null, DB_HOST: "b" }],
+    [{ hosts: { "example.com": { port: 1 } } }, { hosts: { "example.com.au": { port: 2 } } }],
+    [
+      { images: { python3: "a" }, "10.0.0.1": ["a"] },
+      { images: { "python3.12": "b" }, "10.0.0.1:80": ["b"] },
+    ],
+    [
+      { grafana: { a: 1 }, hosts: ["a"], URL: "a", web: "a" },
+      { "grafana.ini": { b: 1 }, "hosts.deny": ["b"], URL_2: "b", "web:80": "b" },
+    ],
     [{ tcp: [] }, { tcp: { 0: "a" } }],
   ])
     expect(await documentFrom(["json", JSON.stringify(earlier)], ["json", JSON.stringify(later)])).toEqual(
