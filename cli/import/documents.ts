@@ -74,7 +74,7 @@ async function readText(text: string, form: DocumentFormat, options: DocumentOpt
     }
     case "json": {
       const strict = parseStrict(text, 1) ?? parseWithComments(text, 1);
-      return runInterruptibly(() => readNestedJson(strict, 1, { budget }));
+      return runInterruptibly(() => readNestedJson(strict, 1, budget));
     }
   }
 }

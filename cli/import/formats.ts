@@ -43,8 +43,6 @@ export interface Source {
   readonly skippedFiles?: readonly string[];
   /** The prefix that a proa export was limited to. Known once the first pairs have been read. */
   readonly exportPrefix?: Uint8Array;
-  /** Whether --from json has made a single value of a nested object. */
-  readonly hasNested?: boolean;
   /** Set if the input says that it is incomplete. Known once all pairs have been read. */
   readonly partial?: Gap | null;
   /** All keys, in their order. Throws USAGE. */

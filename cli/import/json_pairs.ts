@@ -36,8 +36,6 @@ export class JsonSource implements Source {
   /** The keys that were skipped because their value is null. */
   readonly nulls: string[] = [];
   readonly nullTypes = new Map<string, KeyType>();
-  /** Whether a nested object became a single value, as --from json asks. */
-  hasNested = false;
   private readonly pages = new DumpPages();
   private otherGap: Gap | null = null;
   private readonly guard = new Base64Guard();
@@ -124,7 +122,9 @@ export class JsonSource implements Source {
         this.otherGap ??= { line, reason: `it looks like the output of kv ls --count; ${settingsHint}` };
     }
     if (position === "kvs") this.pages.addKey(value);
-    const mayBeWrapped = this.from === null && (named !== "json" || !("kind" in value) || isDataKind(value["kind"]));
+    const mayBeWrapped = isDataKind(value["kind"])
+      ? this.from === null || this.from === "json"
+      : this.from === null && (named !== "json" || !("kind" in value));
     const wrapped = mayBeWrapped ? wrappedRecords(value, line) : null;
     if (wrapped !== null) {
       this.form = "json";
@@ -140,13 +140,11 @@ export class JsonSource implements Source {
   }
 
   private readMembers(piece: ParsedPiece): readonly Pair[] {
-    const keepsObjects = this.from === "json";
-    const { pairs, nullTypes = [] } = readNestedJson(piece, piece.line, { keepsObjects, budget: this.options.budget });
+    const { pairs, nullTypes = [] } = readNestedJson(piece, piece.line, this.options.budget);
     for (const [name, type] of nullTypes) {
       this.nulls.push(name);
       this.nullTypes.set(name, type);
     }
-    this.hasNested ||= keepsObjects && Object.values(piece.value).some(isRecord);
     return pairs;
   }
 

@@ -1,7 +1,8 @@
 /** Parses one JSON value of an import, and converts its members to text. Numbers keep their digits. */
+import type { Budget } from "./expanded_size.ts";
 import { LeaseMarks } from "./lease_marks.ts";
 import { badLine } from "./pair.ts";
-import { type FlatDocument, flatten, type FlattenOptions, Literal } from "./tree.ts";
+import { type FlatDocument, flatten, Literal } from "./tree.ts";
 import { repeatedName, strictJson, syntaxErrorOf, visitNames } from "../input/json_positions.ts";
 import { isRecord, readJsonText } from "../../src/lib/text/json.ts";
 
@@ -31,11 +32,7 @@ export function parseWithComments(text: string, firstLine: number): ParsedJson {
 }
 
 /** Makes a key of each nested value of strict JSON that begins on `firstLine`. Throws USAGE and TOO_LARGE. */
-export function readNestedJson(
-  { value, text }: ParsedJson,
-  firstLine: number,
-  options: FlattenOptions = {},
-): FlatDocument {
+export function readNestedJson({ value, text }: ParsedJson, firstLine: number, budget?: Budget): FlatDocument {
   const lineOf = (key: string): number => {
     let found = 0;
     visitNames(text, (name) => {
@@ -45,7 +42,7 @@ export function readNestedJson(
   };
   const first = firstLine - 1 + text.slice(0, text.search(/\S/)).split("\n").length;
   const isText = isRecord(value) && Object.values(value).every((member) => typeof member === "string");
-  const document = flatten(isText ? value : parseKeepingDigits(text), { first, lineOf }, options);
+  const document = flatten(isText ? value : parseKeepingDigits(text), { first, lineOf }, budget);
   return { ...document, pairs: document.pairs.map(new LeaseMarks().readJson(text).apply) };
 }
 

@@ -41,7 +41,7 @@ export function wrappedRecords(value: Fields, line: number): readonly Fields[] |
 
 /** Whether a Kubernetes object of this kind is read as its data. */
 export function isDataKind(kind: unknown): boolean {
-  return /^(?:ConfigMap|Secret|(?:ConfigMap|Secret)?List)$/.test(String(kind));
+  return typeof kind === "string" && /^(?:ConfigMap|Secret|(?:ConfigMap|Secret)?List)$/.test(kind);
 }
 
 /** Separates the keys whose value is null, with which a patch of Kubernetes removes a key. */

@@ -16,7 +16,7 @@ export function readToml(text: string, budget?: Budget): FlatDocument {
     const marked = text.replace(/(?<=\d\d:\d\d:)60/g, "99");
     if (marked !== text) parse(marked, { integersAsBigInt: true, useLegacyDate: false });
     const document = parse(text, { integersAsBigInt: true, useLegacyDate: false });
-    return flatten(withLiterals(document), { first: 1, lineOf }, { budget });
+    return flatten(withLiterals(document), { first: 1, lineOf }, budget);
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     throw badLine(

@@ -38,24 +38,11 @@ export interface DocumentLines {
   lineOf(key: string): number;
 }
 
-export interface FlattenOptions {
-  /** Stores each top-level mapping as one JSON value. */
-  readonly keepsObjects?: boolean;
-  readonly budget?: Budget | undefined;
-}
-
 /** Mappings may be objects or Maps. Lists and empty mappings are stored as JSON. Throws USAGE and TOO_LARGE. */
-export function flatten(
-  document: unknown,
-  lines: DocumentLines,
-  { keepsObjects, budget = new Budget() }: FlattenOptions = {},
-): FlatDocument {
+export function flatten(document: unknown, lines: DocumentLines, budget = new Budget()): FlatDocument {
   const members = membersOf(document, 0);
   if (members === null) throw badLine(lines.first, "the top level must be a mapping of names to values");
-  const nesting: Nesting = {
-    prefix: "",
-    membersOf: ({ value, depth }) => (keepsObjects === true ? null : membersOf(value, depth)),
-  };
+  const nesting: Nesting = { prefix: "", membersOf: ({ value, depth }) => membersOf(value, depth) };
   visitLeaves(members, nesting, ({ key, value }) => {
     budget.spend("bytes", key.length + (typeof value === "string" ? value.length : 0));
   });

@@ -40,7 +40,7 @@ export function readYaml(text: string, { budget = new Budget(), ...options }: Do
   const object = isWrapped ? (JSON.parse(valueText(tree)) as Record<string, unknown>) : {};
   const wrapped = wrappedRecords(object, first);
   const lineOf = (key: string): number => lineAt(offsetOfKey(document.contents, key) ?? document.contents?.range[0]);
-  if (wrapped === null) return flatten(tree, { first, lineOf }, { budget });
+  if (wrapped === null) return flatten(tree, { first, lineOf }, budget);
   const { records, nulls } = splitNulls(wrapped);
   const pairs = records.map((record) => locatedPair(record, () => lineOf(`data/${String(record["key"])}`)));
   const blanks = nulls.length === 0 ? [] : (flatten(tree, { first, lineOf }).blanks ?? []);

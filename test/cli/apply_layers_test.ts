@@ -164,11 +164,11 @@ test("an input that is rejected alone is rejected as the first or last layer too
 test("a format option applies to the layers that can use it, and is rejected if none can", () =>
   withFiles(async ({ merge }) => {
     const merged = 'db/host=db1 db/password=s3cret hosts=["c"]';
-    for (const flags of ["", "--flatten", "--from json --flatten", "--from yaml"])
+    for (const flags of ["", "--flatten", "--from json", "--from json --flatten", "--from yaml"])
       expect(await merge(`prod.yaml - ${flags}`, files["secrets.json"])).toBe(merged);
-    expect(await merge("prod.yaml - --from json", files["secrets.json"])).toMatch(/stdin: .*below app\/db.*--flatten/s);
-    expect(await merge("tree - --from json", '{"o":{"a":1}}')).toBe('db/host=db3 o={"a":1}');
-    expect(await merge("tree -", '{"apiVersion":"v1","kind":"Secret","data":{"pw":"eA=="}}')).toBe("db/host=db3 pw=x");
+    const secret = '{"apiVersion":"v1","kind":"Secret","data":{"pw":"eA=="}}';
+    for (const flags of ["", "--from json", "--from yaml"])
+      expect(await merge(`tree - ${flags}`, secret)).toBe("db/host=db3 pw=x");
     expect(await merge("a.env - --from properties", "a b")).toBe("a=b db=url");
     expect(await merge("a.env - --document 2", "a: 1\n---\na: 2\n")).toBe("a=2 db=url");
     expect(await merge("tree columns.csv --key-column name --value-column setting")).toBe("db/host=db3 db/port=007");

@@ -79,11 +79,7 @@ test("input that could be silently dropped or misread as a key is rejected", asy
     expect([content, await importedFrom(content)]).toEqual([content, expect.stringContaining(reason) as string]);
   }
   expect(await importedFrom("key;value\nTotal;1\n", "csv")).toEqual(["csv", "Total=1"]);
-  expect(await importedFrom('{"a":{"x":1},"b":{"x":"a:\\"x\\":"}}', "json")).toEqual([
-    "json",
-    'a={"x":1}',
-    'b={"x":"a:\\"x\\":"}',
-  ]);
+  expect(await importedFrom('{"a":{"x":1},"b":{"x":"a:\\"x\\":"}}', "json")).toEqual(["json", "a/x=1", 'b/x=a:"x":']);
 });
 
 test("etcdctl output without any values is rejected unless the format is given explicitly", async () => {

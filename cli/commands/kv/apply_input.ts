@@ -79,9 +79,7 @@ export async function readInputs(request: InputRequest, context: Notes, spool: V
     readWhole === forms.filter((form) => form === "yaml" || form === "properties").length
   )
     throw usageError("kv apply", `no input has the document ${escapeText(request.document)}`);
-  const input = { layers, merged: new MergedLayers(layers, prefixBytes(request.prefix, "apply")) };
-  rejectSplitObjects(input);
-  return input;
+  return { layers, merged: new MergedLayers(layers, prefixBytes(request.prefix, "apply")) };
 }
 
 /** Checks each deleted key against the input that has removed it. A blank value may be a placeholder for a later layer's value. */
@@ -159,17 +157,6 @@ async function readLayer(
 function labelled(error: unknown, label: string): unknown {
   if (label === "" || !(error instanceof ProaError)) return error;
   return error.with({ message: label + error.message });
-}
-
-/** `--from json` may be meant only as the format of stdin, and would then replace a whole mapping by its few secrets. */
-function rejectSplitObjects({ merged }: ApplyInput): void {
-  const split = merged.replacements.find(({ withValue }) => withValue.source.hasNested === true);
-  if (split === undefined) return;
-  const reason = `--from json keeps objects whole, but another input has keys below ${escapeBytes(split.key)}`;
-  const error = new ProaError("USAGE", `Cannot apply: ${reason}`, {
-    hint: "add --flatten to merge the objects by key",
-  });
-  throw labelled(error, split.withValue.label);
 }
 
 /** A replacement removes keys that no layer names, so it is reported with --quiet and --json too. */

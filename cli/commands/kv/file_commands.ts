@@ -53,15 +53,12 @@ const importFormats = [
   "tsv",
 ] as const;
 
-const from = option(
-  "format",
-  choice(...importFormats),
-  `${importFormats.join(", ")}; json keeps top-level objects whole, unless --flatten is given`,
-  { defaultText: "by the file name, else by the content" },
-);
+const from = option("format", choice(...importFormats), importFormats.join(", "), {
+  defaultText: "by the file name, else by the content",
+});
 
 const formatOptions = {
-  flatten: flag("read JSON or YAML as nested settings, even if it looks like a record or a dump, or with --from json"),
+  flatten: flag("read JSON or YAML as nested settings, even if it looks like a record or a dump"),
   document: option("document", text, "one document of a YAML stream: its number from 1, or its Kubernetes [KIND/]NAME"),
   keyColumn: option("name", text, "the column of a table that holds the keys"),
   valueColumn: option("name", text, "the column of a table that holds the values"),
