@@ -18,7 +18,7 @@ export function readProperties(text: string, { layer, ...options }: DocumentOpti
   for (const node of properties.parseLines(text, true)) {
     if (node instanceof properties.Comment && /^[#!]---\s*$/.test(node.comment)) document++;
     if (!(node instanceof properties.Pair) || (wanted !== undefined && Number(wanted) !== document)) continue;
-    const [start, , , end] = node.range;
+    const [start, keyEnd, , end] = node.range;
     line += text.slice(counted, start).split("\n").length - 1;
     counted = start;
     const written = text.slice(start, end).replaceAll("\\\\", "");
@@ -34,7 +34,9 @@ export function readProperties(text: string, { layer, ...options }: DocumentOpti
         "write a backslash twice",
       );
     documentOf.set(node.key, document);
-    pairs.push(pairOf({ key: node.key, value: node.value }, line));
+    // As in INI, a name without a delimiter has the empty value.
+    const isBlank = node.value === "" && keyEnd < end;
+    pairs.push({ ...pairOf({ key: node.key, value: node.value }, line), isBlank });
   }
   if (wanted !== undefined && !(/^[1-9]\d*$/.test(wanted) && Number(wanted) <= document))
     throw badLine(0, `the input has no document ${wanted}`, `--document takes a number from 1 to ${document}`);

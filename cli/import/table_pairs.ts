@@ -77,7 +77,10 @@ export async function* pairsOfTable(
       if (!isExplicit && totalRowPattern.test(key))
         throw badLine(line, `${JSON.stringify(key)} may be the sum of a column`, totalHint);
       if (hasRowNames && record.length < columns.length) throw badLine(line, "it has fewer cells than the first row");
-      pairs.push(pairOfRow(record, columns, line));
+      const pair = pairOfRow(record, columns, line);
+      const isBlank =
+        pair.command.value.length === 0 && !cellsOf(raw, separator)[columns.indexOf("value")]?.includes('"');
+      pairs.push(isBlank ? { ...pair, isBlank } : pair);
       // Blanks or quotes that the header has too are the style of the table.
       const doubt = doubtsOf(raw, separator).find((kind) => !headerStyle.includes(kind));
       if (doubt !== undefined) throw badLine(line, doubts[doubt][0], doubts[doubt][1]);
@@ -94,15 +97,20 @@ export async function* pairsOfTable(
   return gap;
 }
 
+/** The cells as they are written, without the text between quotes. */
+function cellsOf(row: string, separator: TableLayout["separator"]): readonly string[] {
+  return row.replace(/"[^"]*"/g, '""').split(separator);
+}
+
 function doubtsOf(raw: string, separator: TableLayout["separator"]): readonly Doubt[] {
   if (separator === "|" || !/[ "\\]/.test(raw)) return [];
   const row = raw.replace(/^[\r\n]+|[\r\n]+$/g, "");
-  const cells = row.replace(/"[^"]*"/g, '""').split(separator);
+  const cells = cellsOf(row, separator);
   const found: Doubt[] = cells.some((cell) => cell !== cell.trim() && !cell.trim().startsWith('"')) ? ["blanks"] : [];
   if (separator !== "\t") return found;
   if (/\\[\\tnrN]/.test(row)) found.push("backslash");
-  // A spreadsheet quotes only a cell with a separator, a quote, a line break or outer blanks.
-  if (/(?:^|\t)"(?! )[^"\t\n,]*(?<! )"(?:\t|$)/.test(row)) found.push("quotes");
+  // A spreadsheet quotes only a cell with a separator, a quote, a line break or outer blanks. Empty quotes are the empty value.
+  if (/(?:^|\t)"(?! )[^"\t\n,]+(?<! )"(?:\t|$)/.test(row)) found.push("quotes");
   return found;
 }
 

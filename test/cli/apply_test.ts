@@ -280,6 +280,23 @@ test("an unquoted blank of .env or INI replaces no stored value, but empty quote
     expect(await proa("proa kv import --prefix app/", exported)).not.toContain("exit");
   }));
 
+test("a blank of properties or a table replaces no stored value, but a bare name or empty quotes do", () =>
+  withCommands(async ({ node: { client }, proa }) => {
+    for (const verb of ["apply", "import", "import --delete"])
+      for (const [from, blank, empty] of [
+        ["properties", "pw=\n", "pw\n"],
+        ["properties", "pw \n", "pw"],
+        ["csv", 'note,key,value\n"a,b",pw,\n', 'note,key,value\n"a,b",pw,""\n'],
+        ["tsv", "key\tvalue\npw\t\n", 'key\tvalue\npw\t""\n'],
+      ]) {
+        await client.apply("app/", { pw: "s3cret" }, { failOnHotfix: false });
+        const run = (text: string) => proa(`proa kv ${verb} - --prefix app/ --from ${from}`, text);
+        expect(await run(blank)).toMatch(/are blank: app\/pw\n.*exit 6$/s);
+        for (const text of [empty, blank]) expect(await run(text)).not.toContain("exit");
+        expect((await client.get("app/pw")).text).toBe("");
+      }
+  }));
+
 test("a YAML list with a blank replaces no other stored value, but a list with a null does", () =>
   withCommands(async ({ node, proa }) => {
     const write = (verb: string, list: string) =>

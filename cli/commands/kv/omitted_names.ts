@@ -49,7 +49,7 @@ export function blankRefusal(
   return {
     reason: "unwritable_key",
     problem,
-    hint: 'give them a value, or write "" for an empty value, or null in a list',
+    hint: 'give them a value, or write "" for an empty value (in Java properties, the name alone), or null in a list',
   };
 }
 
