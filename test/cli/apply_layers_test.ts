@@ -13,7 +13,7 @@ const files = {
   "tree/db/host": "db3",
   "a.env": "db=url\n",
   "columns.csv": "name,setting\ndb/port,007\n",
-  "nulls.yaml": "db:\ndb2:\ncache:\nhosts:\n",
+  "nulls.yaml": "db: null\ndb2: null\ncache: null\nhosts: null\n",
   "empty.yaml": "\n",
   "comment.yaml": "---\n# nothing\n",
   "comment.csv": "# nothing\n",
@@ -66,6 +66,19 @@ test("a blank value of a layer deletes no stored key, but may stand in for the v
     expect(await merge("defaults.yaml prod.yaml")).toMatch(/defaults.yaml: .*blank: app\/db\/password\n.*exit 6$/s);
     expect(await merge("defaults.yaml - secrets.json", "db:\n")).toMatch(/stdin: .*blank: app\/db\/host\n.*exit 6$/s);
     expect(await merge("- tree", "db:\nx: 1")).toBe("db/host=db3 x=1");
+  }));
+
+test("a blank value of a layer removes no value of an earlier layer, even if no key is stored", () =>
+  withFiles(async ({ merge }) => {
+    for (const [text, key] of [
+      ["cache:\n  # size: 2\n", "cache/size"],
+      ["db: {port: }", "db/port"],
+      ["hosts:\n  -\n", "hosts"],
+      ["db2=", "db2"],
+    ])
+      expect(await merge("defaults.yaml -", text)).toMatch(new RegExp(`stdin: .*blank: app/${key}\n.*exit 6$`, "s"));
+    for (const text of ["b:", "b="]) expect(await merge("one.yaml - one.yaml", text)).toBe("b=1");
+    expect(await merge("one.yaml -", 'b=""\nc=')).toBe("b= c=");
   }));
 
 test("the JSON plan names the source of changed, unchanged and removed keys", () =>

@@ -5,7 +5,7 @@ import { fitsFileName } from "../../import/detection.ts";
 import { Budget } from "../../import/expanded_size.ts";
 import type { Source } from "../../import/formats.ts";
 import { type Layer, MergedLayers } from "../../import/layers.ts";
-import { badLine, QuotingError, shortList } from "../../import/pair.ts";
+import { badLine, type Pair, QuotingError, shortList } from "../../import/pair.ts";
 import type { SourceOptions } from "../../import/source.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { warn } from "../../output/output.ts";
@@ -25,6 +25,7 @@ import type { ValueSpool } from "./value_spool.ts";
 import type { Plan } from "../../../src/client/apply/plan.ts";
 import type { Refusal } from "../../../src/client/apply/refusals.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { keyText } from "../../../src/wire/mod.ts";
 
 /** One file, directory or stream, read completely. */
 export interface InputLayer extends Layer {
@@ -82,9 +83,15 @@ export async function readInputs(request: InputRequest, context: Notes, spool: V
   return { layers, merged: new MergedLayers(layers, prefixBytes(request.prefix, "apply")) };
 }
 
-/** Checks each deleted key against the input that has removed it. A blank value may be a placeholder for a later layer's value. */
-export function omissionRefusalOf(input: ApplyInput, deletions: Deletions): Refusal | null {
-  for (const [layer, own] of deletionsByLayer(input, deletions)) {
+/**
+ * Checks each key that is deleted, or removed from an earlier layer, against the input that has removed it. A blank value may be
+ * a placeholder for a later layer's value.
+ */
+export function omissionRefusalOf(input: ApplyInput, { prefix, keys }: Deletions): Refusal | null {
+  const lost = new Map(keys.map((key) => [keyText(key), key]));
+  for (const { command } of input.layers.slice(0, -1).flatMap(({ pairs }) => pairs))
+    if (input.merged.sourceOf(command.key) === null) lost.set(keyText(command.key), command.key);
+  for (const [layer, own] of deletionsByLayer(input, { prefix, keys: [...lost.values()] })) {
     const isUsed = (name: string): boolean => input.merged.roleOfNull(layer, name) === "placeholder";
     const refusal = omissionRefusal(layer.source, own, { label: layer.label, isUsed });
     if (refusal !== null) return refusal;
@@ -92,13 +99,18 @@ export function omissionRefusalOf(input: ApplyInput, deletions: Deletions): Refu
   return null;
 }
 
-/** Checks the blank values that the merge has kept against the stored values. */
+/** Checks the blank values that the merge has kept against the stored values, and against those of earlier layers. */
 export function blankRefusalOf({ layers, merged }: ApplyInput, { changes }: Plan): Refusal | null {
+  const overwriting = new Set<unknown>(changes.flatMap(({ put, storedBytes }) => (storedBytes > 0 ? [put] : [])));
+  const losesValue = (command: Pair["command"]): boolean => {
+    const earlier = merged.lastFilled(command.key)?.command.value ?? command.value;
+    return overwriting.has(command) || (earlier.length > 0 && Buffer.compare(earlier, command.value) !== 0);
+  };
   for (const layer of layers) {
-    const blanks = new Set<unknown>(
-      merged.pairsOf(layer).flatMap(({ isBlank, command }) => (isBlank === true ? command : [])),
+    const last = new Map(merged.pairsOf(layer).map((pair) => [keyText(pair.command.key), pair]));
+    const keys = [...last.values()].flatMap(({ isBlank, command }) =>
+      isBlank === true && losesValue(command) ? [command.key] : [],
     );
-    const keys = changes.flatMap(({ key, put, storedBytes }) => (storedBytes > 0 && blanks.has(put) ? [key] : []));
     if (keys.length > 0) return blankRefusal(keys, layer.label);
   }
   return null;

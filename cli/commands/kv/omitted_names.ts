@@ -39,7 +39,7 @@ export function omissionRefusal(source: Source, deletions: Deletions, { label, i
   return null;
 }
 
-/** `keys` have another stored value that is not empty, and a pair with `isBlank`. */
+/** `keys` have another value, stored or in an earlier layer, that is not empty, and a pair with `isBlank`. */
 export function blankRefusal(
   keys: readonly Uint8Array[],
   label = "",
