@@ -8,7 +8,6 @@ import { documentBytesMax } from "../import/documents.ts";
 import { envName } from "../import/env_pairs.ts";
 import { markComment, markedJsonName, marksFileName } from "../import/lease_marks.ts";
 import { depthMax } from "../import/tree.ts";
-import { windowsPath } from "../input/escaped_field.ts";
 import { escapeBytes, escapeControls } from "../output/escape.ts";
 import { isReservedVariable, variableNameOf } from "../process/variable_names.ts";
 import { fillDirectory } from "../../src/lib/files/atomic_file.ts";
@@ -171,15 +170,17 @@ function envText(items: readonly ExportItem[]): string {
   return [...lines].join("");
 }
 
-/** Quoted so that a shell which sources the file expands nothing. */
+/** Quoted so that a shell expands nothing. Shells, Node.js and dotenv have no escape in common, so none is written. */
 function envLine(name: string, item: ExportItem): string {
   const text = textOf(item);
   if (/\0|\n\ufeff/.test(text)) throw cannotExport(item, "a .env file cannot hold a NUL byte or a byte order mark");
   if (/^[\w@%+=:,./-]+$/.test(text) && !text.startsWith("-") && !/^sep$/i.test(name)) return `${name}=${text}\n`;
-  if (!/['\r]/.test(text)) return `${name}='${text}'\n`;
-  const escaped = text.replace(/["\\$`]/g, "\\$&").replaceAll("\r", "\\r");
-  if (windowsPath.test(escaped)) throw cannotExport(item, "its escaped value would be read as a Windows path");
-  return `${name}="${escaped}"\n`;
+  if (/\r|\\$/.test(text))
+    throw cannotExport(item, "programs read a carriage return or a final backslash in a .env file differently");
+  if (!text.includes("'")) return `${name}='${text}'\n`;
+  if (/["\\$`]/.test(text))
+    throw cannotExport(item, "programs read an apostrophe beside a double quote, backslash, $ or backtick differently");
+  return `${name}="${text}"\n`;
 }
 
 function checkPaths(items: readonly ExportItem[]): void {

@@ -100,13 +100,18 @@ test("ambiguous or malformed input is rejected with its cause", async () => {
     expect(await importedFrom(content, null, { file })).toContain(cause);
 });
 
-test(".env matches the runtime's parser on import and the shell on export", async () => {
+test(".env matches the runtime's parser on import, and the shell too on export", async () => {
   const text = "A=1 # c\nexport B='x\ny'\nC=\"a\\nb\"\nE = e \nF=\n";
   const expected = Object.entries(parseEnv(text)).map((pair) => pair.join("="));
   expect(await importedFrom(text, "env")).toEqual(["env", ...expected]);
-  const [name, value] = [Buffer.from("A"), "it's $HOME `echo` \\n \"\n"];
-  const exported = exportText([{ key: name, name, value: Buffer.from(value) }], "env");
-  expect((await run("sh", ["-c", `${exported}printf %s "$A"`])).stdout).toBe(value);
+  const name = Buffer.from("A");
+  const exportOf = (value: string) => exportText([{ key: name, name, value: Buffer.from(value) }], "env");
+  for (const value of ['$HOME `echo` \\n "\n', "it's #1!\n"]) {
+    expect((await run("sh", ["-c", `${exportOf(value)}printf %s "$A"`])).stdout).toBe(value);
+    expect(parseEnv(exportOf(value))).toEqual({ A: value });
+  }
+  for (const value of ["it's$5", "k'9\"Zq", "o'\\x", "'`", "a\rb", "dir\\"])
+    expect(() => exportOf(value)).toThrow("Cannot export A in this format");
 });
 
 test("a directory import follows the symlinks of a Kubernetes volume, but none that lead outside", () =>
