@@ -7,9 +7,10 @@
  * value has the empty value. `a[] = 1` gives a JSON list of strings.
  */
 import { Budget } from "./expanded_size.ts";
-import { badLine, pairOf } from "./pair.ts";
+import { badLine, type Pair, pairOf } from "./pair.ts";
 import type { FlatDocument } from "./tree.ts";
 import { windowsPath } from "../input/escaped_field.ts";
+import { keyTypeOf } from "../../src/lib/documents/value_types.ts";
 import { stringEnd } from "../../src/lib/text/json.ts";
 
 interface IniEntry {
@@ -65,7 +66,21 @@ export function readIni(text: string, file = "-", budget = new Budget()): FlatDo
       );
     return { ...pairOf({ key, value }, line), isBlank };
   });
-  return { pairs, nulls: [] };
+  return { pairs: pairs.map((pair) => besideValues(pair, groups)), nulls: [] };
+}
+
+/** A value has no members. Beside `b` of `[a]`, the section `[a.b.c]` is therefore recorded as the name `b/c` of `a`. */
+function besideValues(pair: Pair, values: ReadonlyMap<string, unknown>): Pair {
+  const key = Buffer.from(pair.command.key).toString();
+  const names: string[] = [];
+  let start = 0;
+  for (const { index } of key.matchAll(/\//g)) {
+    if (values.has(key.slice(0, index))) continue;
+    names.push(key.slice(start, index));
+    start = index + 1;
+  }
+  const type = keyTypeOf("text", [...names, key.slice(start)]);
+  return type.slashes.length === 0 ? pair : { ...pair, command: { ...pair.command, type } };
 }
 
 class IniReader {

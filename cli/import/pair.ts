@@ -10,7 +10,7 @@ import { withoutUserInfo } from "../../src/lib/addresses/user_info.ts";
 export interface Pair {
   /** The line on which it begins, from 1; 0 if the format has no line for it. */
   readonly line: number;
-  /** Only YAML, JSON and TOML give a `type`. */
+  /** Only YAML, JSON and TOML give a `type` other than `text`. */
   readonly command: PutCommand & { readonly type?: KeyType | undefined };
   /** What is not carried over from the source: the key's lease or flags, or the whole key, because it is a lock's or has a lease. */
   readonly dropped: "lease" | "flags" | "lock" | "leased_key" | null;

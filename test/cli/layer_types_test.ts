@@ -84,6 +84,22 @@ test("an override keeps the earlier structure, and has no type if its format is 
   });
 });
 
+test("a section of INI that extends the name of a value is a member beside that value", async () => {
+  const ini = [
+    "ini",
+    "[options]\npackages = find:\n[options.packages.find]\nexclude = t*\n[options.x]\ny = 1",
+  ] as const;
+  const options = {
+    packages: { text: "find:" },
+    "packages/find": { exclude: { text: "t*" } },
+    x: { y: { text: "1" } },
+  };
+  expect(await documentFrom(ini)).toEqual({ options });
+  expect(await documentFrom(ini, ["ini", "[options.packages.find]\nexclude = u*"])).toEqual({
+    options: { ...options, "packages/find": { exclude: { text: "u*" } } },
+  });
+});
+
 function merge(earlier: unknown, later: unknown): unknown {
   if (!isRecord(earlier) || !isRecord(later)) return later;
   const members = Object.entries(later).map(([name, value]) => [name, merge(earlier[name], value)]);
