@@ -39,7 +39,7 @@ test("an empty PROA_SPACE or PROA_CONTEXT does not select the default for a writ
       "PROA_SPACE= PROA_CONTEXT= proa put k 1 --context named",
       `PROA_CONTEXT= PROA_ENDPOINTS=${endpoint} proa put k 1`,
     ])
-      expect(await proa(line), line).toStartWith("ok");
+      expect(await proa(line), line).toMatch(/^ok rev=\d+\n$/m);
   }));
 
 test("a variable may not contradict the context that a flag or an option names", () =>
@@ -59,7 +59,7 @@ test("a variable may not contradict the context that a flag or an option names",
       `PROA_ENDPOINTS=127.0.0.1:1 proa put k 1 --context named -e ${endpoint}`,
       `PROA_ENDPOINTS=${endpoint.replace("127.0.0.1", "localhost")} proa put k 1 --context named`,
     ])
-      expect(await proa(line), line).toStartWith("ok");
+      expect(await proa(line), line).toMatch(/^ok rev=\d+\n$/m);
     expect(await proa("PROA_SPACE=production proa backup save all.backup --context named")).not.toContain("exit");
 
     const { undo } = JSON.parse(await proa("proa kv history --prefix k --json")).revisions[0];

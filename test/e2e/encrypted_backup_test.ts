@@ -33,7 +33,8 @@ test.skipIf(noAge !== null)(`with recipients, every way to save a backup encrypt
     await set(0, `${one}, ${two}`);
     const listed = await cluster.ok("cluster", "set");
     const recipients = `\uFEFF# Ada, ops\r\n${one}\r\n\r\n# was ssh-rsa,\r\n${two} # new\r\n`;
-    expect(await set(0, recipients)).toContain(listed);
+    await set(0, recipients);
+    expect(await cluster.ok("cluster", "set")).toBe(listed);
     await cluster.exits(0, `backup save three --recipient '${recipients}' --recipient ${other}`);
     for (const name of names) await host.ok(`age -d -i ${name}.txt three > /dev/null`);
     await until("an encrypted backup", async () => /^file .*\.age$/m.test(await cluster.exits(0, "backup status")));
