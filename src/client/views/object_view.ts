@@ -9,7 +9,7 @@ import { type FollowedState, followTypedKeys, readTypedKeys, type TypedStore } f
 import { type Schema, type SchemaResult, ValidationError } from "./codec.ts";
 import { Declared } from "./object/declared_types.ts";
 import { Input } from "./object/input.ts";
-import { errorOf } from "./object/issues.ts";
+import { errorOf, rejectUntypedKeys } from "./object/issues.ts";
 
 /** The options of a loop that follows an object. */
 export interface FollowObjectOptions {
@@ -77,6 +77,8 @@ export class ObjectView<Output> {
   }
 
   private async validated(input: Input): Promise<Output> {
+    const { failure } = Declared.by(this.schema);
+    if (failure !== null) rejectUntypedKeys(input.document, failure);
     let result: SchemaResult<Output>;
     try {
       result = await this.schema["~standard"].validate(input.copy());

@@ -1,7 +1,8 @@
 /** What a schema declares about one position of its input. It validates nothing. */
 import { isRecord } from "../../../lib/text/json.ts";
+import { isError } from "../../../lib/system_errors.ts";
 import type { Schema } from "../codec.ts";
-import { inputKeyword, inputSchemaOf, type JsonSchema } from "./json_schema.ts";
+import { inputKeyword, inputSchemaOf, type JsonSchema, listOf } from "./json_schema.ts";
 
 const bySchema = new WeakMap<object, Declared>();
 
@@ -21,6 +22,8 @@ export class Declared {
     private readonly root: unknown,
     /** The branches of all unions and intersections at this position. */
     private readonly branches: readonly JsonSchema[],
+    /** Why the schema's library could not declare the types. Only the root has it. */
+    readonly failure: string | null = null,
   ) {
     const types = branches.map(typesOf);
     this.types = types.length === 0 || types.includes(null) ? null : types.flatMap((names) => names ?? []);
@@ -32,8 +35,12 @@ export class Declared {
 
   static by(schema: Schema<unknown, unknown>): Declared {
     return bySchema.getOrInsertComputed(schema, () => {
-      const root = inputSchemaOf(schema);
-      return new Declared(root, branchesOf(root, root));
+      try {
+        const root = inputSchemaOf(schema);
+        return new Declared(root, branchesOf(root, root));
+      } catch (error) {
+        return new Declared({}, [{}], isError(error) ? error.message : String(error)); // the standard names no type for it
+      }
     });
   }
 
@@ -83,7 +90,7 @@ export class Declared {
 }
 
 function branchesOf(schema: unknown, root: unknown, seen = new Set<unknown>()): readonly JsonSchema[] {
-  if (schema === true || recordOf(schema)[inputKeyword] === "any") return [{}];
+  if (schema === true) return [{}];
   if (!isRecord(schema) || seen.has(schema)) return [];
   seen.add(schema);
   const { $ref, anyOf, oneOf, allOf } = schema;
@@ -114,11 +121,9 @@ function memberOf(branch: JsonSchema, name: string | number): unknown {
 }
 
 function constantsOf(schema: JsonSchema): readonly unknown[] | null {
-  if (schema[inputKeyword] === "any") return null;
   if ("const" in schema) return [schema["const"]];
   return "enum" in schema ? listOf(schema["enum"]) : null;
 }
 
 const recordOf = (value: unknown): JsonSchema => (isRecord(value) ? value : {});
-const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
 const isEmpty = (value: unknown): boolean => Object.keys(recordOf(value)).length === 0;

@@ -41,6 +41,15 @@ export function errorOf(issues: readonly SchemaIssue[], prefix: string, input: I
   return new ValidationError(bytesOf(firstKey ?? prefix), lines.join("; "));
 }
 
+/** Throws for the first key whose text the schema might misread, because its library has failed to declare its types. */
+export function rejectUntypedKeys(mapping: Mapping, failure: string): void {
+  const problem = `the key has no recorded type, and the schema's conversion to JSON Schema failed: ${failure}`;
+  for (const member of mapping.values()) {
+    if (member instanceof Map) rejectUntypedKeys(member, failure);
+    else if (member.type === "text") throw new ValidationError(bytesOf(member.key), problem);
+  }
+}
+
 function adviceFor({ type, text }: Leaf, value: unknown, expected: string): string {
   if (/^(?:a )?string$/.test(expected) && type !== "text" && /number|bigint|boolean/.test(typeof value))
     return " (to apply it as a string, put quotes around the value in its file)";
@@ -51,7 +60,7 @@ function adviceFor({ type, text }: Leaf, value: unknown, expected: string): stri
     readJsonText(text).ok &&
     value !== ""
   )
-    return " (the key has no recorded type, so the schema got text; apply it from YAML, JSON or TOML, or use a schema with Standard JSON Schema)";
+    return " (the key has no recorded type, so the schema got text; apply it from YAML, JSON or TOML, or convert the text in the schema)";
   return "";
 }
 

@@ -1,0 +1,79 @@
+/** Text without a recorded type gets the type that its schema declares, or the read fails. */
+import { expect, test } from "bun:test";
+import * as v from "valibot";
+import { z } from "zod";
+import * as mini from "zod/mini";
+import { type Schema, ValidationError } from "../../src/connect.ts";
+import { rejection } from "../helpers/errors.ts";
+import { get, putTexts, withClient } from "../runtime/client/typed_reads.ts";
+
+const members = { debug: z.coerce.boolean(), port: z.number().catch(80) };
+const url = () => z.url().optional().meta({ id: "Url" });
+const missing = (): never => {
+  throw new Error("set the port");
+};
+
+const schemas: Readonly<Record<string, Schema>> = {
+  "a bigint example": z.object({
+    ...members,
+    max: z
+      .bigint()
+      .optional()
+      .meta({ examples: [1n] }),
+  }),
+  "a repeated id": z.object({ ...members, a: url(), b: url() }),
+  "a default that throws": z.object({ ...members, port: members.port.default(missing) }),
+  "zod Mini": mini.object({ debug: mini.coerce.boolean(), port: mini.catch(mini.number(), 80) }),
+  "a lazy member of Valibot": v.object({
+    debug: v.boolean(),
+    port: v.fallback(
+      v.lazy(() => v.number()),
+      80,
+    ),
+  }),
+};
+
+for (const [title, schema] of Object.entries(schemas))
+  test(`text is converted for a schema with ${title}`, () =>
+    withClient(async (client) => {
+      await putTexts(client, { debug: "false", port: "8080" });
+      expect(await get(client, schema)).toEqual({ debug: false, port: 8080 });
+    }));
+
+test("text is converted at any depth of a schema that contains itself, or that has no end", () =>
+  withClient(async (client) => {
+    const cyclic: z.ZodType = z.object({
+      port: members.port,
+      get next() {
+        return cyclic.optional();
+      },
+    });
+    const endless = (): z.ZodType => z.object({ port: members.port, next: z.lazy(endless).optional() });
+    const valibot = (): v.GenericSchema => v.object({ port: v.number(), next: v.optional(v.lazy(valibot)) });
+    await putTexts(client, { port: "1", "next/port": "2", "next/next/port": "3" });
+    for (const schema of [cyclic, endless(), valibot()])
+      expect(await get(client, schema)).toEqual({ port: 1, next: { port: 2, next: { port: 3 } } });
+  }));
+
+test("each branch of an intersection with a union has the members of both sides", () =>
+  withClient(async (client) => {
+    const branches = z.union([
+      z.object({ kind: z.literal("a"), id: z.string() }),
+      z.object({ kind: z.literal("b"), id: z.number() }),
+    ]);
+    await putTexts(client, { kind: "b", id: "7" });
+    const schema = z.object({ dsn: z.string().nullable() }).and(branches);
+    expect(await get(client, schema)).toEqual({ dsn: null, kind: "b", id: 7 });
+  }));
+
+test("a failed conversion to JSON Schema rejects the keys without a recorded type, and no others", () =>
+  withClient(async (client) => {
+    const { validate } = z.object({ ...members, tls: z.object({ on: z.coerce.boolean() }).optional() })["~standard"];
+    const schema = { "~standard": { validate, jsonSchema: { input: missing } } };
+    await client.apply("app/", { debug: false, port: 8080, host: "db1" });
+    expect(await get(client, schema)).toEqual({ debug: false, port: 8080 });
+    await client.put("app/tls/on", "false");
+    const error = await rejection(get(client, schema));
+    expect(error).toBeInstanceOf(ValidationError);
+    expect(error.message).toMatch(/app\/tls\/on: the key has no recorded type.*failed: set the port$/);
+  }));
