@@ -257,3 +257,37 @@ test(
     expect((await a.admin.ca()).held_by).toHaveLength(1);
   }),
 );
+
+test(
+  "a program that may not write uses the certificate that a command on its machine has renewed",
+  withEmbeddedHosts(async (a) => {
+    await init(a);
+    const client = await newClient(a, "client");
+    await client.ok(`proa context add prod -e https://${a.service} --cert own/ada.crt`);
+    const [script, bundle] = [join(a.home, "script.ts"), join(a.home, "script.mjs")];
+    writeFileSync(
+      script,
+      `import { connectFromEnv } from ${JSON.stringify(join(root, "src/connect.ts"))};
+      const client = connectFromEnv({ timeoutMs: 30_000 });
+      await client.put("started", "");
+      for await (const _ of process.stdin);
+      console.log((await client.get("k"))?.text);
+      client.close();`,
+    );
+    expect((await run(process.execPath, ["build", script, "--target=node", "--outfile", bundle])).status).toBe(0);
+    const deno = `${join(root, "node_modules/.bin/deno")} run --allow-net --allow-read --allow-env`;
+    const finished = client.run(`mkfifo gate && cat gate | ${deno} ${bundle}`);
+    try {
+      await until("the program has connected", async () => (await a.run("proa get started")).status === 0);
+      await beginRotation(a);
+      await client.ok("proa get k");
+      await oldCaEnds(a);
+      await until("the node has dropped the old CA", async () => {
+        return (await client.run(`proa get k -e https://${a.service} --cert own/ada.crt`)).status !== 0;
+      });
+    } finally {
+      await client.ok(": >gate");
+    }
+    expect(await finished).toEqual({ status: 0, stdout: "v\n", stderr: "" });
+  }),
+);

@@ -20,13 +20,13 @@ import {
   withChangedFiles,
 } from "../contexts.ts";
 import type { Authentication } from "../credentials.ts";
-import { ContextKeeper, type KeeperOptions } from "./keeper.ts";
+import { ContextKeeper, isSuccessor, type KeeperOptions } from "./keeper.ts";
 import { shortHash } from "./state.ts";
 import type { CertificateFacts, ContextChange, ContextStorage, StoredContext } from "./storage.ts";
 
 /**
- * `given` with a keeper, and with certificate files that follow the context. Unchanged if this process cannot write the
- * context, or if a node maintains it.
+ * `given` with a keeper, and with certificate files that follow the context. A process that cannot write the context gets
+ * no keeper. Unchanged if a node maintains the context.
  */
 export function withKeeper(
   given: Authentication,
@@ -34,11 +34,14 @@ export function withKeeper(
   { env, ...options }: { readonly env: Variables } & Pick<KeeperOptions, "trace">,
 ): Authentication {
   const file = contextsFile(env);
-  if (file === null || !canWrite(file, contextDirectory(file, name))) return given;
+  if (file === null) return given;
   const storage = new ContextFiles(env, file, name);
-  const paths = storage.read()?.paths;
-  if (paths === undefined || isHostCertificate(paths.cert)) return given;
+  const stored = storage.read();
+  const paths = stored?.paths;
+  if (stored === null || paths === undefined || isHostCertificate(paths.cert)) return given;
   const hasFiles = (paths.ca ?? paths.cert) !== null;
+  if (!canWrite(file, contextDirectory(file, name)))
+    return hasFiles ? { ...given, security: followedFiles(storage, stored, paths) } : given;
   const security = hasFiles ? new ClientFiles(() => keeper.context?.paths ?? paths) : given.security;
   const { authorization } = given;
   const keeper: ContextKeeper = new ContextKeeper({
@@ -50,6 +53,15 @@ export function withKeeper(
     hasOwnEndpoints,
   });
   return { ...given, security, keeper };
+}
+
+/** Another process may renew the context into other files. A rotation then counts the whole machine as renewed. */
+function followedFiles(storage: ContextStorage, latest: StoredContext, paths: TlsPaths): ClientFiles {
+  return new ClientFiles(() => {
+    const stored = storage.read();
+    if (stored !== null && isSuccessor(stored, latest)) latest = stored;
+    return latest.paths ?? paths;
+  });
 }
 
 /** On Deno without --allow-sys, only the first write shows that a directory is read-only. It precedes the first request. */

@@ -351,8 +351,8 @@ function isRenewedElsewhere(context: KnownContext, heard: { readonly cert: strin
 }
 
 /** A running client does not follow a context that was replaced by that of another cluster. */
-function isSuccessor(after: KnownContext, before: KnownContext): boolean {
-  const [own, other]: readonly ContextState["cluster"][] = [before.state.cluster, after.state.cluster];
+export function isSuccessor(after: StoredContext, before: StoredContext): boolean {
+  const [own, other]: readonly ContextState["cluster"][] = [before.state?.cluster, after.state?.cluster];
   if (own !== undefined && other !== undefined) return isRelated(own, other);
   return after.endpoints.some((endpoint) => listsEndpoint(before.endpoints, endpoint));
 }
