@@ -96,7 +96,8 @@ const doubleQuotedDoubts: Doubts = [
 
 const unquotedDoubts: Doubts = [
   ...doubleQuotedDoubts,
-  [/^#(?:\s|$)|\s;/, "programs disagree about whether its # or ; begins a comment"],
+  // Node.js, Bun, Deno and dotenv end a value at any #, and shells do not. Only a URL or a word such as #fff is useless if cut.
+  [/^(?!#\S+$|[a-z][\w+.:-]*:\/\/\S+$)[^#]*#|\s;/i, "programs disagree about whether its # or ; begins a comment"],
   [/[ \t][A-Z_][A-Z\d_]*=/, "a shell reads its second NAME=VALUE as another variable"],
 ];
 
@@ -144,5 +145,9 @@ function isAmbiguous(name: string, value: string, isSpaced: boolean): boolean {
   return /(?:^|\s)#/.test(value) || unquotedDoubts.some(([doubt]) => doubt.test(value));
 }
 
-const knownEscape = /\\([nrt"\\$`])/g;
-const controls: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
+/**
+ * The escapes with one plausible meaning: a line end, or a character that is special in double quotes. Node.js, Bun, Deno and
+ * dotenv keep `\t` and `\\` as they are written, and other programs decode them.
+ */
+const knownEscape = /\\([n"$`]|r(?=\\n|\n))/g;
+const controls: Readonly<Record<string, string>> = { n: "\n", r: "\r" };

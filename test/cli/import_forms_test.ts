@@ -68,6 +68,17 @@ test("a .env file is parsed with comments, quotes and multi-line values", async 
   expect(await importedFrom("A='1'2\n")).toContain("line 1: text follows the quote");
 });
 
+test("a .env value with an escape or a # that has two meanings is rejected, and accepted in single quotes", async () => {
+  const escapes = [String.raw`"CORP\tom"`, String.raw`"CORP\rita"`, String.raw`"a\\b"`, String.raw`"a\\nb"`];
+  for (const written of [...escapes, "s3cr#t", "3000#port", "#your key", "http://h#the old one"]) {
+    const cause = escapes.includes(written) ? "backslash" : "comment";
+    expect(await importedFrom(`A=${written}\n`, "env")).toMatch(new RegExp(`line 1: .*${cause}.*single quotes`));
+    expect(await importedFrom(`A='${written}'\n`, "env")).toEqual(["env", `A=${written}`]);
+  }
+  const ordinary = await importedFrom('A=#fff\nB=https://h/#/a # c\nC="a\\r\\nb\\r\nc"\nD="s3cr#t"\n', "env");
+  expect(ordinary).toEqual(["env", "A=#fff", "B=https://h/#/a", "C=a\r\nb\r\nc", "D=s3cr#t"]);
+});
+
 test("CSV cells are text, and quoted cells may contain separators, quotes, spaces and newlines", async () => {
   const content = 'key;value\na;"x; ""y""\nz "\nb;5" wide\nc;{"a":"b"}\nd;=1+1\ne;\nf;007';
   const values = ['a=x; "y"\nz ', 'b=5" wide', 'c={"a":"b"}', "d==1+1", "e=", "f=007"];
