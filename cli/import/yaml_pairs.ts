@@ -12,6 +12,7 @@ import {
   type YAMLError,
   type Alias,
   Scalar,
+  type ScalarTag,
 } from "yaml";
 import type { DocumentOptions } from "./formats.ts";
 import { Budget } from "./expanded_size.ts";
@@ -21,12 +22,21 @@ import { badDocument, blank, flatten, Literal, locatedPair, valueText, type Flat
 import { checkYamlSize } from "./yaml_size.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 
+/** The parser lacks `!!float 1`. Without a tag, its own integers match first. */
+const wholeFloat: ScalarTag = { tag: "tag:yaml.org,2002:float", default: true, test: /^[-+]?\d+$/, resolve: Number };
+
 /** Without `options.flatten`, a Kubernetes ConfigMap or Secret gives its data. Throws USAGE. */
 export function readYaml(text: string, { budget = new Budget(), ...options }: DocumentOptions = {}): FlatDocument {
   const lineCounter = new LineCounter();
   const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
   // The parser's own check for duplicate names takes quadratic time.
-  const all = parseAllDocuments(text, { lineCounter, merge: true, uniqueKeys: false, prettyErrors: false });
+  const all = parseAllDocuments(text, {
+    lineCounter,
+    customTags: [wholeFloat],
+    merge: true,
+    uniqueKeys: false,
+    prettyErrors: false,
+  });
   const document = selectDocument(all.filter(hasContent), options, lineAt);
   if (document === undefined) return { pairs: [], nulls: [] };
   const [issue] = [...document.errors, ...document.warnings];

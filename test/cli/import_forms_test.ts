@@ -79,6 +79,12 @@ test("a .env value with an escape or a # that has two meanings is rejected, and 
   expect(ordinary).toEqual(["env", "A=#fff", "B=https://h/#/a", "C=a\r\nb\r\nc", "D=s3cr#t"]);
 });
 
+test("a YAML float may have no fraction", async () => {
+  const imported = (content: string) => importedFrom(content, "yaml");
+  expect(await imported('a: !!float 1\nb: [!!float "-2", 3]')).toEqual(["yaml", "a=1", "b=[-2,3]"]);
+  expect(await imported("a: !!float one")).toContain("line 1: invalid YAML");
+});
+
 test("CSV cells are text, and quoted cells may contain separators, quotes, spaces and newlines", async () => {
   const content = 'key;value\na;"x; ""y""\nz "\nb;5" wide\nc;{"a":"b"}\nd;=1+1\ne;\nf;007';
   const values = ['a=x; "y"\nz ', 'b=5" wide', 'c={"a":"b"}', "d==1+1", "e=", "f=007"];
