@@ -2,6 +2,7 @@
  * Limits what an input expands to, before the keys are built. Aliases and links repeat values, and each key repeats the
  * names above it, so a small input can stand for gigabytes.
  */
+import { expandedBytesMax } from "../../src/lib/documents/flatten.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { commandHardLimits, scanCostMax } from "../../src/wire/limits.ts";
 
@@ -10,8 +11,7 @@ export const documentBytesMax = 32 * 1024 * 1024;
 
 const limits = {
   text: [documentBytesMax, "bytes of text"],
-  /** Of documents, which are all in memory at once. */
-  bytes: [128 * 1024 * 1024, "bytes of keys and values"],
+  bytes: [expandedBytesMax, "bytes of keys and values"],
   /** What aliases or links add to the input. Each entry takes about a kilobyte until it is written. */
   entries: [500_000, "additional entries"],
   /** The files that links repeat. They are not all in memory at once. */

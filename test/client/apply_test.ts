@@ -102,6 +102,21 @@ test("an object that could delete keys by mistake is rejected, and so is a value
     expect(await client.apply("app/", {}, { allowEmpty: true })).toMatchObject({ revision: 4, deleted: ["b"] });
   }));
 
+test("an object whose shared members expand beyond a limit is rejected before it is expanded", () =>
+  withSingleNode(async ({ client }) => {
+    const doubled = (start: object, double: (half: object) => object): object =>
+      Array.from({ length: 40 }).reduce<object>(double, start);
+    const objects = {
+      "500000 keys": doubled({ x: null }, (half) => ({ a: half, b: half })),
+      "bytes of keys and values": doubled({ x: ["x".repeat(1000)] }, (half) => ({ a: half, b: half })),
+      "bytes in the value of app/list": { list: doubled([], (half) => [half, { half }]) },
+    };
+    for (const [limit, values] of Object.entries(objects)) {
+      const error = await rejection(client.apply("app/", values));
+      expect([error.code, error.message]).toEqual(["TOO_LARGE", expect.stringContaining(limit)]);
+    }
+  }));
+
 test("locks and keys with a lease stay as they are, and do not outdate a plan", () =>
   withSingleNode(async ({ client }) => {
     const leased = { ttlMs: 600_000 };

@@ -22,6 +22,9 @@ export interface Nesting {
   membersOf(entry: Entry): Members | null;
 }
 
+/** The keys and values that a document may expand to. They are all in memory at once. Bytes. */
+export const expandedBytesMax = 128 * 1024 * 1024;
+
 /** Visits the entries without members, in order. These include nulls, lists and empty mappings. */
 export function visitLeaves(document: Members, nesting: Nesting, visit: (leaf: Entry) => void): void {
   const descend = (members: Members, parent: Entry | null): void => {
