@@ -1,4 +1,5 @@
 /** Finds the names of different layers that are meant as one setting, but give different keys. */
+import { depthMax } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { displayKey } from "../../src/lib/text/key_text.ts";
 import type { KeyType } from "../../src/lib/documents/value_types.ts";
@@ -42,7 +43,10 @@ export function isFirstItem(path: string): boolean {
   return list !== null && path.startsWith("[0]", list.length);
 }
 
-/** `settings` are those of all layers, and `kept` are the result. Throws USAGE if a setting would stay beside its override. */
+/**
+ * `settings` are those of all layers, and `kept` are the result. Throws USAGE if a setting would stay beside its override, and
+ * TOO_LARGE for a setting with too many levels.
+ */
 export function rejectMissedOverrides(settings: readonly Setting[], kept: ReadonlySet<Setting>): void {
   const names = new Map<string, Spelling[]>();
   for (const setting of settings)
@@ -71,10 +75,16 @@ function isSameSetting(one: Spelling, other: Spelling): boolean {
   return one.text !== other.text || (other.role === "item" && one.role !== "item" && one.role !== "null");
 }
 
-/** The path of `setting`, and each start of it that a slash or an index follows. */
-function* spellingsOf({ path, type }: Setting): Generator<readonly [string, Role]> {
-  for (const { index, 0: separator, 1: item } of path.matchAll(nestingSeparator))
+/** The path of `setting`, and each start of it that a slash or an index follows. Their total length is quadratic in the levels. */
+function* spellingsOf({ key, path, type, layer }: Setting): Generator<readonly [string, Role]> {
+  let levels = 1;
+  for (const { index, 0: separator, 1: item } of path.matchAll(nestingSeparator)) {
+    if (++levels > depthMax) {
+      const problem = `${withoutUserInfo(displayKey(key))} of input ${layer + 1} has more than ${depthMax} levels`;
+      throw new ProaError("TOO_LARGE", `Cannot merge the inputs: ${problem}`, { hint: "apply that input on its own" });
+    }
     yield [path.slice(0, index), separator === "/" ? "mapping" : item === undefined ? "numbered" : "item"];
+  }
   yield [path, type?.type === "mapping" || type?.type === "list" || type?.type === "null" ? type.type : "value"];
 }
 

@@ -232,3 +232,11 @@ test("a .json layer that may be one record or settings is rejected", () =>
     expect(await merge("one.yaml pair.json --flatten")).toBe("b=1 key=k value=v");
     expect(await merge("one.yaml pairs.json")).toBe("b=1 k=v l=w");
   }));
+
+test("a key of more than 100 levels is refused only with several layers", () =>
+  withFiles(async ({ apply }) => {
+    const deep = (levels: number): string => `a${"/a".repeat(levels - 1)}=1`;
+    expect(await apply("- one.yaml --from properties --dry-run", deep(101))).toContain("more than 100 levels");
+    expect(await apply("- one.yaml --from properties --dry-run", deep(100))).toContain("+ app/a/a");
+    expect(await apply("- --from properties --dry-run", deep(101))).toContain("+ app/a/a");
+  }));

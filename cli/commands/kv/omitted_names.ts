@@ -4,6 +4,7 @@ import type { Source } from "../../import/formats.ts";
 import { shortList } from "../../import/pair.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import type { InputRefusal } from "../../../src/client/apply/refusals.ts";
+import { SortedKeys } from "../../../src/lib/collections/sorted_keys.ts";
 
 /** The keys under `prefix` that a plan deletes. */
 export interface Deletions {
@@ -82,12 +83,11 @@ function effectOf(
 ): { readonly deleted: readonly Uint8Array[]; readonly skipped: readonly string[] } {
   if (names.length === 0) return { deleted: [], skipped: [] };
   const relative = (name: string): string => relativeName(name, exportPrefix);
-  const omitted = new Set(names.map(relative));
+  const omitted = new SortedKeys(names.map(relative));
   const affected = new Set<string>();
   const deleted: Uint8Array[] = [];
   for (const key of keys) {
-    const parts = utf8.decode(key.subarray(prefix.length)).split("/");
-    const causes = parts.map((_, at) => parts.slice(0, at + 1).join("/")).filter((path) => omitted.has(path));
+    const causes = omitted.above(`${utf8.decode(key.subarray(prefix.length))}/`);
     for (const name of causes) affected.add(name);
     if (causes.length > 0) deleted.push(key);
   }
