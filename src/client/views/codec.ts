@@ -5,6 +5,7 @@ import { isError } from "../../lib/system_errors.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { distinctiveLengthMin, quotedValuesOf, withoutValues } from "./quoted_values.ts";
+import { comparableText, withUnseen } from "./unseen.ts";
 
 /** The part of the Standard Schema interface that proa uses. Schemas of zod, Valibot and ArkType implement it. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -41,8 +42,11 @@ export class ValidationError extends NotAppliedError {
 
 /** Both directions reject with a {@link ValidationError}. */
 export interface Codec<Output, Input> {
-  /** Returns the text to store, and the value that reading it will give. */
-  encode(key: Uint8Array, value: Input): Promise<{ readonly text: string; readonly value: Output }>;
+  /**
+   * Returns the text to store, and the value that reading it will give. If `value` was made from the decoded text `stored`, the
+   * result keeps the parts of that text that decoding has lost.
+   */
+  encode(key: Uint8Array, value: Input, stored?: string): Promise<{ readonly text: string; readonly value: Output }>;
   decode(item: Pick<KeyValue, "key" | "text">): Promise<Output>;
 }
 
@@ -67,9 +71,14 @@ export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefin
     throw new ValidationError(key, result.issues.map((issue) => issueText(issue, value)).join("; "));
   };
   return {
-    async encode(key, value) {
-      const text = jsonText(key, value);
-      return { text, value: await parse(key, text) };
+    async encode(key, input, stored) {
+      const next = jsonText(key, input);
+      const value = await parse(key, next);
+      if (stored === undefined) return { text: next, value };
+      const seen = await parse(key, stored); // the caller may have changed its own copy
+      const text = convert(key, () => withUnseen({ stored, seen, next }));
+      if (text === next || comparableText(await parse(key, text)) === comparableText(value)) return { text, value };
+      throw new ValidationError(key, "the update omits stored fields that the schema reads but does not return");
     },
     decode: async (item) => parse(item.key, await textCodec.decode(item)),
   };

@@ -130,7 +130,10 @@ export class View<Output, Input = Output> {
     return this.client.store.delete(this.full(key), options);
   }
 
-  /** Changes a value atomically and returns the result. `change` runs again after a conflict. The key keeps its lease. */
+  /**
+   * Changes a value atomically and returns the result. `change` runs again after a conflict. The key keeps its lease. JSON keeps
+   * the fields that the schema drops and the digits of large integers, or the update rejects with a {@link ValidationError}.
+   */
   async update(
     key: string,
     change: Update<Output, Input>,
@@ -144,7 +147,9 @@ export class View<Output, Input = Output> {
       full,
       async (found) => {
         const next = await change(await read(found));
-        return next === undefined ? { text: null, value: await read(found) } : this.codec.encode(full, next);
+        return next === undefined
+          ? { text: null, value: await read(found) }
+          : this.codec.encode(full, next, found?.text);
       },
       options,
     );

@@ -134,6 +134,41 @@ test("a view validates reads and writes, and follows changes", () =>
     expect(await keys()).toEqual(["b"]);
   }));
 
+test("an update keeps the fields and digits that its function has not seen, or rejects", () =>
+  withClients("root", async (client) => {
+    const id = "9007199254740993";
+    const Port = z.object({ port: z.number(), tls: z.boolean().optional() });
+    const Nested = z.object({ db: Port, replicas: z.number().default(1) });
+    const Ports = z.array(Port);
+    const Renamed = z
+      .object({ old: z.number().optional(), port: z.number().optional() })
+      .transform(({ old, port }) => ({ port: old ?? port }));
+    const setPort = (value) => ({ ...value, port: 2 });
+    const list = '[{"port":1,"owner":"ada"},{"port":3}]';
+    const rejected = null;
+    for (const [schema, stored, change, expected] of [
+      [Port, `{"port":1,"owner":"ada","id":${id}}`, setPort, `{"port":2,"owner":"ada","id":${id}}`],
+      [Port, '{"port":1,"tls":true,"__proto__":{"a":1}}', () => ({ port: 2 }), '{"port":2,"__proto__":{"a":1}}'],
+      [Port, '{"port":1,"tls":true,"a":0}', (value) => (delete value.tls, value), '{"port":1,"a":0}'],
+      [Nested, '{"db":{"port":1,"a":0}}', (value) => value, '{"db":{"port":1,"a":0},"replicas":1}'],
+      [undefined, `{"port":1,"id":${id},"ratio":1.0}`, setPort, `{"port":2,"id":${id},"ratio":1.0}`],
+      [undefined, `{"port":${id}}`, setPort, '{"port":2}'],
+      [undefined, `[${id}]`, (ids) => [1, ...ids], `[1,${id}]`],
+      [Ports, list, (ports) => ports.toReversed(), '[{"port":3},{"port":1,"owner":"ada"}]'],
+      [Ports, list, (ports) => ports.slice(1), '[{"port":3}]'],
+      [Ports, list, (ports) => ports.with(1, { port: 4 }), '[{"port":1,"owner":"ada"},{"port":4}]'],
+      [Ports, list, (ports) => ports.map(setPort), rejected],
+      [undefined, `[{"id":${id}}]`, (all) => all.map(setPort), rejected],
+      [undefined, `[${id},9007199254740992]`, (ids) => ids.slice(1), rejected],
+      [Renamed, '{"old":1}', setPort, rejected],
+    ]) {
+      await client.put("k", stored);
+      const outcome = await failure(client.json(schema).update("k", change));
+      expect(outcome).toContain(expected === rejected ? "Invalid value of k" : "succeeded");
+      expect((await client.get("k"))?.text).toBe(expected ?? stored);
+    }
+  }));
+
 test("concurrent updates and increments are each applied once, and keep the lease", () =>
   withClients("writer", async (client, other) => {
     const { lease } = await client.put("app/n", "0", { ttlMs: 600_000 });
