@@ -80,12 +80,21 @@ test("a declared number, bigint or date decides what the file leaves open", () =
   withClient(async (client) => {
     await applyFile(
       client,
-      `rounded = 1234567890123456789\nsmall = [1]\ndays = [2027-01-05]\nat = 2027-01-05T10:00:00Z`,
+      `exact = 1152921504606846976\nsmall = [1]\ndays = [2027-01-05]\nat = 2027-01-05T10:00:00Z`,
       readToml,
     );
-    const schema = z.object({ rounded: number, small: z.array(z.bigint()), days: z.array(z.date()), at: z.date() });
+    const schema = z.object({ exact: number, small: z.array(z.bigint()), days: z.array(z.date()), at: z.date() });
     const dates = { days: [new Date("2027-01-05")], at: new Date("2027-01-05T10:00:00Z") };
-    expect(await get(client, schema)).toEqual({ rounded: Number("1234567890123456789"), small: [1n], ...dates });
+    expect(await get(client, schema)).toEqual({ exact: 2 ** 60, small: [1n], ...dates });
+  }));
+
+test("a declared number does not round an integer", () =>
+  withClient(async (client) => {
+    const schema = z.object({ id: number, ids: z.array(number) });
+    await applyFile(client, "{id: 9007199254740993, ids: [1]}");
+    expect(await rejection(get(client, schema))).toBeInstanceOf(ValidationError);
+    await applyFile(client, `{id: 1, ids: [${long}]}`);
+    expect(await rejection(get(client, schema))).toBeInstanceOf(ValidationError);
   }));
 
 test("a required mapping outlasts the delete of its last key", () =>

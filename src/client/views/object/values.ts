@@ -63,14 +63,15 @@ function fromText(text: string, declared: Declared): unknown {
   );
 }
 
-/** An integer is a bigint if only that is declared, or if a number would change its digits and none is declared. */
+/** An integer is a bigint if only that is declared, or if a number would change its digits. */
 function numberFor(spelling: string, declared: Declared): number | bigint {
   const number = numberOf(spelling) ?? NaN;
   if (Number.isSafeInteger(number) && (declared.has("number") || !declared.has("bigint"))) return number;
   const digits = spelling.replace(/^[+-]/, "").replaceAll("_", "");
-  if (!/^(?:\d+|0[xob][\da-f]+)$/i.test(digits) || (declared.has("number") && !declared.has("bigint"))) return number;
+  if (!/^(?:\d+|0[xob][\da-f]+)$/i.test(digits)) return number;
   const integer = spelling.startsWith("-") ? -BigInt(digits) : BigInt(digits);
-  return String(number) === String(integer) && !declared.has("bigint") ? number : integer;
+  const isExact = declared.has("number") && Number.isFinite(number) && BigInt(number) === integer;
+  return (isExact || String(number) === String(integer)) && !declared.has("bigint") ? number : integer;
 }
 
 function dateOf(text: string): Date | undefined {
