@@ -16,7 +16,7 @@ import { connectionVariable, readContexts, type SavedContext } from "../../src/c
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
 import { mapCommands } from "../../src/lib/messages/connected_command.ts";
 import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
-import { quoteLine, unsetCommand, optionWords, operandWords } from "../../src/lib/text/shell_quote.ts";
+import { quoteLine, unsetCommand, optionWords, operandWords, prefixFlags } from "../../src/lib/text/shell_quote.ts";
 import { durationText } from "../../src/lib/time/duration.ts";
 import { lifetimeMsMin } from "../../src/lib/messages/export_advice.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
@@ -247,7 +247,7 @@ function widenGrant(command: readonly string[], { declared, options }: FailedCom
   const isOneKey = !key.startsWith("-") && [undefined, "--space", "--user"].includes(rest[0]);
   const { prefix = key.slice(0, key.lastIndexOf("/") + 1), dryRun } = options;
   if (declared.writesManyKeys === true && isOneKey && typeof prefix === "string" && prefix !== "")
-    return proa`role grant ${role} readwrite ${optionWords("prefix", prefix)} ${rest}`.command;
+    return proa`role grant ${role} readwrite ${optionWords("prefix", prefix)} ${prefixFlags(prefix)} ${rest}`.command;
   return declared.readsThenWrites === true && dryRun !== true ? command.with(4, "readwrite") : command;
 }
 

@@ -2,7 +2,7 @@
 import { optionOr } from "../parser/command.ts";
 import { choice } from "../parser/values.ts";
 import { argumentBytes } from "./argument_bytes.ts";
-import { base64Decode, hexDecode, percentDecode } from "../../src/lib/text/key_text.ts";
+import { base64Decode, hexDecode, percentDecode, utf8Text } from "../../src/lib/text/key_text.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { keyBytesMax, validateBoundLength, validateKeyLength, throwIfInvalid } from "../../src/wire/limits.ts";
 
@@ -35,6 +35,13 @@ export function parseBound(input: KeyArgument): Uint8Array {
   const bound = decode(input);
   throwIfInvalid(validateBoundLength(input.verb, "start", bound.length));
   return bound;
+}
+
+/** The text that a typed prefix stands for; null if the prefix is not in that encoding, or not UTF-8. */
+export function prefixText(typed: string, encoding: KeyEncoding): string | null {
+  if (encoding === "text") return typed;
+  const bytes = decoders[encoding](typed);
+  return bytes && utf8Text(bytes);
 }
 
 /** Decodes a text to search for. Throws USAGE if no key can contain it. */

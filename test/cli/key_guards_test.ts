@@ -34,6 +34,32 @@ test("a delete or a revert with an empty prefix or start needs --allow-empty-pre
     expect(await proa(undo)).toStartWith("restored 1 keys");
   }));
 
+test("a delete or a revert with a prefix that lacks a separator needs --allow-unseparated-prefix", () =>
+  withCommands(async (proa, client) => {
+    for (const [line, input] of [
+      ["del --prefix web"],
+      ["del web --prefix"],
+      ["del --prefix 776562 --key-encoding hex"],
+      ["revert --prefix web --rev 1"],
+      ["txn", "then del-prefix web\n"],
+      ["txn", '{"compare":[{"key":"webhooks/a","exists":false}],"else":[{"op":"del","prefix_b64":"d2Vi"}]}'],
+      ["batch", '{"op":"del","prefix":"web"}\n'],
+    ]) {
+      const { revision } = await client.put("webhooks/a", "1");
+      expect(await proa(`proa kv ${line}`, input), line).toMatch(/hint: .*--allow-unseparated-prefix.*exit 2$/s);
+      expect(await client.revision(), line).toBe(revision);
+      expect(await proa(`proa kv ${line} --allow-unseparated-prefix`, input), line).not.toContain("exit");
+      expect(await client.get("webhooks/a"), line).toBeNull();
+    }
+    for (const keys of ["web", "776562 --key-encoding hex"]) {
+      await client.put("webhooks/a", "1");
+      const { undo } = JSON.parse(await proa(`proa kv history --prefix ${keys} --json`)).revisions[0];
+      expect(await proa(undo)).toStartWith("restored 0 keys, deleted 1");
+    }
+    for (const keys of ["session-", "user:", "7765622f --key-encoding hex", "web%2F --key-encoding percent"])
+      expect(await proa(`proa kv del --ignore-missing --prefix ${keys}`), keys).not.toContain("exit");
+  }));
+
 test("a transaction whose condition is false exits with 6 unless it has an else branch", () =>
   withCommands(async (proa) => {
     const guarded = "if exists a\nthen put a 1\n";

@@ -30,7 +30,8 @@ test("each command records its message, and the history shows it as one line of 
 
     await client.put("k", "1");
     await client.put("k", "2", { message: 'a "b"\n\t\x1b[2J' });
-    const undo = (revision) => `proa kv revert --prefix k --rev ${revision - 1} --until ${revision} ${targetFlags}`;
+    const undo = (revision) =>
+      `proa kv revert --prefix k --allow-unseparated-prefix --rev ${revision - 1} --until ${revision} ${targetFlags}`;
     const quoted = String.raw`"a \"b\"\x0a\x09\x1b[2J"`;
     const [note, ...lines] = (await proa("proa kv history --prefix k")).trimEnd().split("\n");
     expect(note).toStartWith("some revisions have a message");

@@ -107,9 +107,9 @@ test("a denied revert reports the keys that it has restored beside the denied ke
     expect(await errorOf(`kv revert --start a --end app/12 --rev ${revision - 1}`)).toMatchObject(
       denial("no", /^root/),
     );
-    expect(await errorOf(`kv revert --prefix a --rev ${revision - 1} --no-atomic`)).toMatchObject(
-      denial("unknown", /^some keys may be reverted already.*role grant.*kv revert/),
-    );
+    expect(
+      await errorOf(`kv revert --prefix a --allow-unseparated-prefix --rev ${revision - 1} --no-atomic`),
+    ).toMatchObject(denial("unknown", /^some keys may be reverted already.*role grant.*kv revert/));
     expect(await keys()).toEqual(names.slice(1, 16));
   }));
 

@@ -117,7 +117,9 @@ test.skipIf(noStrace !== null)(`history --prefix reads the contexts once for all
       await history(1); // the first command refreshes the context
       const [one, all] = [await history(1), await history(50)];
       expect([all.lines.length, all.reads]).toEqual([50, one.reads]);
-      expect(all.lines[49]).toEndWith(`\tproa kv revert --prefix=--rev --rev 1 --until 2 ${targetFlags}`);
+      expect(all.lines[49]).toEndWith(
+        `\tproa kv revert --prefix=--rev --allow-unseparated-prefix --rev 1 --until 2 ${targetFlags}`,
+      );
     }),
   ),
 );

@@ -8,11 +8,13 @@ test("a revert explains that no key matches, or that the old value is compacted"
   withSingleNode(async ({ endpoint }) => {
     const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" } });
     for (const value of [1, 2]) await proa(`proa put a ${value}`);
-    for (const keys of ["--prefix b --rev 2", "b --rev 2", "b", "--start b --dry-run --rev 2"]) {
+    for (const keys of ["--prefix b/ --rev 2", "b --rev 2", "b", "--start b --dry-run --rev 2"]) {
       expect(await proa(`proa kv revert ${keys}`)).toMatch(/no (key matches|history).*exit 5$/s);
       expect(await proa(`proa kv revert ${keys} --ignore-missing`)).not.toContain("exit");
     }
-    expect(await proa("proa kv revert --prefix a --rev 3")).toBe("restored 0 keys, deleted 0 rev=3\n");
+    expect(await proa("proa kv revert --prefix a --allow-unseparated-prefix --rev 3")).toBe(
+      "restored 0 keys, deleted 0 rev=3\n",
+    );
     await proa("proa cluster compact");
     expect(await proa("proa kv revert a")).toMatch(/Cannot revert a: .* is compacted\nhint: .*backups.*\nexit 5$/);
     expect(await proa("proa kv revert a --rev 2")).toEndWith(

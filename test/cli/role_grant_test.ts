@@ -1,7 +1,8 @@
 /** The changes of users and roles that must fail, because a name or a prefix is not what the administrator meant. */
 import { expect, test } from "bun:test";
 import { withSingleNode } from "../cluster/single_node.ts";
-import { proa } from "./in_process.ts";
+import { enableUsers, passwords } from "../service/users.ts";
+import { commandsWith, proa } from "./in_process.ts";
 
 test("a grant with an empty prefix or start needs --allow-empty-prefix", () =>
   withSingleNode(async ({ endpoint }) => {
@@ -20,6 +21,21 @@ test("a grant with an empty prefix or start needs --allow-empty-prefix", () =>
     for (const keys of targets)
       expect((await run("role", "grant", "app", "read", ...keys, "--allow-empty-prefix")).status).toBe(0);
     expect((await run("role", "revoke", "app", "--prefix", "")).status).toBe(0);
+  }));
+
+test("a grant with a prefix that lacks a separator needs --allow-unseparated-prefix, which a suggested grant has", () =>
+  withSingleNode({ hasFastPasswords: true }, async (single) => {
+    await enableUsers(single);
+    const as = (user: "root" | "writer") =>
+      commandsWith({ env: { PROA_ENDPOINTS: single.endpoint, PROA_USER: user, PROA_PASSWORD: passwords[user] } });
+    const [root, writer] = [as("root"), as("writer")];
+    for (const keys of ["web --prefix", "--prefix web", "--prefix 776562 --key-encoding hex"])
+      expect(await root(`proa role grant writing read ${keys}`)).toMatch(/--allow-unseparated-prefix.*exit 2$/s);
+    expect(await root("proa role grant writing read user: --prefix")).toStartWith("ok");
+    const [grant] = /proa role grant .*/.exec(await writer("proa ls web"));
+    expect(await root(grant)).toStartWith("ok");
+    expect(await writer("proa ls web")).not.toContain("exit");
+    expect(await root("proa role revoke writing web --prefix")).toStartWith("ok");
   }));
 
 test("a mistyped user, role, permission or space fails", () =>

@@ -224,7 +224,7 @@ lockTest("a range delete keeps the entries of etcd, and names the locks of proa 
   const { client, proa, entries } = scene;
   const kept = (await entries()).filter((entry) => entry.startsWith("jobs/"));
   expect(await proa("proa del --prefix jobs/ --dry-run -q")).toBe("would delete 1 keys\njobs/plain\n");
-  const ended = await proa("proa del --prefix /proa/lock/m");
+  const ended = await proa("proa del --prefix /proa/lock/m --allow-unseparated-prefix");
   expect(ended).toContain("ended the lock many");
   await client.deleteRange({ prefix: "/proa/lock/" });
   const said = await proa("proa del --prefix '' --allow-empty-prefix --json");
@@ -368,12 +368,18 @@ lockTest("an edit keeps an entry on its lease, as does the command in its hint",
 
 lockTest("a user without read permission can still import and delete", async (scene) => {
   await enableUsers(scene);
-  for (const line of ["role add app", "role grant app write --prefix app/p", "user grant nobody app"])
+  for (const line of [
+    "role add app",
+    "role grant app write --prefix app/p --allow-unseparated-prefix",
+    "user grant nobody app",
+  ])
     expect(await scene.proa(`proa ${line} -q --user root:${passwords.root}`)).toBe("");
   const user = `PROA_USER=nobody PROA_PASSWORD=${passwords.nobody}`;
   expect(await scene.proa(`${user} proa get app/plain`)).toEndWith("exit 8");
   expect(await scene.proa(`${user} proa kv import --prefix app/`, "plain: 2\n")).toStartWith("imported 1 keys");
-  expect(await scene.proa(`${user} proa del --prefix app/p`)).toMatch(/may not read it\nok .* deleted=1\n$/);
+  expect(await scene.proa(`${user} proa del --prefix app/p --allow-unseparated-prefix`)).toMatch(
+    /may not read it\nok .* deleted=1\n$/,
+  );
 });
 
 test("a dry run counts the keys that the import skips", () =>

@@ -29,7 +29,9 @@ class Operator {
     const { cluster } = this;
     for (const line of ["cert ca", "cert client root", "cert client app"]) await cluster.must(line);
     await this.found(() => Promise.resolve());
-    const grants = this.writers.map(({ space }) => `role grant app readwrite k --prefix --space ${space}`);
+    const grants = this.writers.map(
+      ({ space }) => `role grant app readwrite k --prefix --allow-unseparated-prefix --space ${space}`,
+    );
     const users = ["role add app", ...grants, "user add app --role app", "user add root", "auth enable"];
     for (const line of [...spaces.map((name) => `space create ${name}`), ...users]) await cluster.must(line);
   }

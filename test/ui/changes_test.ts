@@ -78,7 +78,7 @@ test("a command quotes its key, and encodes a key that cannot be typed", () => {
   const cases = [
     [{ prefix: "" }, "--prefix '' --rev 4 --until 5 --allow-empty-prefix"],
     [{ prefix: "a b'$(c)" }, "--prefix 'a b'\\''$(c)' --rev 4 --until 5"],
-    [{ prefix: "-a", space: "x" }, "--prefix=-a --rev 4 --until 5 --space x"],
+    [{ prefix: "-a", space: "x" }, "--prefix=-a --rev 4 --until 5 --allow-unseparated-prefix --space x"],
     [{ prefix: "a\xff" }, "--prefix a%FF --rev 4 --until 5 --key-encoding percent"],
     [{ key: "a\nb" }, "a%0Ab --rev 4 --until 5 --key-encoding percent"],
     [{ key: "--yes", space: "x" }, "--rev 4 --until 5 --space x -- --yes"],

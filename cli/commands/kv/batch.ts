@@ -130,7 +130,7 @@ function parseLine({ number, text }: Line, request: RequestOf<"kv batch">): Item
   const first = /[^ \t]/.exec(text)?.[0];
   if (first === undefined || first === "#") return null;
   try {
-    const fields = first === "{" ? checkedDeletion(jsonOf(text), request) : fieldsOf(text);
+    const fields = first === "{" ? checkedDeletion(jsonOf(text), "batch", request) : fieldsOf(text);
     return { line: number, operation: batchOperation(fields), fields };
   } catch (error) {
     return {

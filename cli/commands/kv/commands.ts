@@ -2,7 +2,7 @@
 import { command, flag, option, optional, optionOr, repeatable, required } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
-import { allowEmptyPrefix } from "../../input/prefix_checks.ts";
+import { allowEmptyPrefix, allowUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import {
   choice,
@@ -156,6 +156,7 @@ const del = command({
     end: option("key", text, "the end of the range, exclusive"),
     dryRun: flag("list the keys that would be deleted"),
     allowEmptyPrefix,
+    allowUnseparatedPrefix,
     yes: flag("do not ask before deleting every key", "y"),
     ignoreMissing: flag("exit with 0 when there is nothing to delete"),
     message,
@@ -230,6 +231,7 @@ const batch = command({
     file,
     stopOnError: flag("run one line at a time, and stop at the first failure"),
     allowEmptyPrefix: allowEmptyDeletion,
+    allowUnseparatedPrefix,
   },
   timeLimit: "step",
   examples: [
@@ -307,6 +309,7 @@ const txn = command({
     file,
     must: flag("exit with 6 also if an else branch ran"),
     allowEmptyPrefix: allowEmptyDeletion,
+    allowUnseparatedPrefix,
     requestId,
   },
   examples: [
@@ -403,6 +406,7 @@ const revert = command({
     noAtomic: flag("revert the keys that can be reverted, in several revisions if necessary; exit 6 if a key remains"),
     ignoreMissing: flag("exit with 0 when no key matches"),
     allowEmptyPrefix,
+    allowUnseparatedPrefix,
     message,
     asDeployment: flag("keep kv apply from reporting the revert as a hotfix, unless it restores a hotfix"),
     dryRun: flag("list the keys that would change"),

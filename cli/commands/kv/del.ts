@@ -5,7 +5,7 @@ import { escapeBytes } from "../../output/escape.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { type Hint, ProaError } from "../../../src/lib/errors.ts";
-import { keyOrRange, rejectEmptyRange } from "./range.ts";
+import { keyOrRange, rejectWideRange } from "./range.ts";
 import { kvCommand, messageOption, prefixOfPattern } from "./hints.ts";
 import { prefixWithKeys } from "./lookup.ts";
 import { confirmEveryKey, isInteractive, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
@@ -21,7 +21,7 @@ export async function del(typed: RequestOf<"kv del">, context: Context): Promise
   if (target === null) throw usageError("kv del", "specify a key, --prefix, or --start and --end"); // never defaults to all keys
   const isKey = "key" in target;
   if (!isKey && request.ifRev !== undefined) throw usageError("kv del", "--if-rev is for one key, not for a range");
-  rejectEmptyRange(request, "del");
+  rejectWideRange(request, "del");
   if (request.ifRev !== undefined && request.ignoreMissing)
     throw usageError("kv del", "--if-rev and --ignore-missing are mutually exclusive");
   const nothingToDelete = async (revision: number): Promise<ProaError> =>

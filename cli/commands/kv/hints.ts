@@ -1,8 +1,8 @@
 /** Builds the commands that the hints of `proa kv` suggest, so that they can be pasted. */
-import type { KeyEncoding } from "../../input/key_encoding.ts";
+import { type KeyEncoding, prefixText } from "../../input/key_encoding.ts";
 import { percentEncode, utf8Text, isTypableKey } from "../../../src/lib/text/key_text.ts";
 import { proa, ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
-import { operandWords, optionWords } from "../../../src/lib/text/shell_quote.ts";
+import { operandWords, optionWords, prefixFlags } from "../../../src/lib/text/shell_quote.ts";
 
 /** A key or a range, as it was typed. */
 export interface TypedKeys {
@@ -26,7 +26,10 @@ export function kvCommand(
   const range = Object.entries({ prefix, start, end }).flatMap(([name, text]) =>
     text === undefined ? [] : optionWords(name, typed(text)),
   );
-  if (["del", "revert"].includes(subcommand) && [prefix, start, end].includes("")) range.push("--allow-empty-prefix");
+  if (["del", "revert"].includes(subcommand)) {
+    if (prefix !== undefined) range.push(...prefixFlags(prefixText(prefix, keyEncoding)));
+    else if (start === "" || end === "") range.push("--allow-empty-prefix");
+  }
   const flags = [...range, ...options.map(String), ...(encoding === "text" ? [] : ["--key-encoding", encoding])];
   return proa`kv ${subcommand} ${operandWords(key === undefined ? [] : [typed(key), ...values], flags)}`;
 }

@@ -1,10 +1,11 @@
 /** The key range that the options select: a prefix, or a start and an end. */
 import { parseBound, parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
-import { rejectEmptyPrefix } from "../../input/prefix_checks.ts";
+import { type PrefixFlags, rejectUnseparatedPrefix, rejectWidePrefix } from "../../input/prefix_checks.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { prefixEnd } from "../../../src/lib/bytes/key_order.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isRecord } from "../../../src/lib/text/json.ts";
+import { bytesOfJson, utf8Text } from "../../../src/lib/text/key_text.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
 
 export interface RangeOptions {
@@ -42,12 +43,9 @@ export function rangeFromOptions(request: RangeOptions, subcommand: string): Key
   };
 }
 
-/** For a command that writes: throws USAGE for an empty prefix or bound, which an unset variable gives. */
-export function rejectEmptyRange(
-  request: RangeOptions & { readonly allowEmptyPrefix: boolean },
-  subcommand: string,
-): void {
-  rejectEmptyPrefix(`kv ${subcommand}`, request.prefix, request);
+/** For a command that writes: throws USAGE for an empty prefix or bound, which an unset variable gives, and for a prefix such as `app`. */
+export function rejectWideRange(request: RangeOptions & PrefixFlags, subcommand: string): void {
+  rejectWidePrefix(`kv ${subcommand}`, request.prefix, request);
   const bound = (["start", "end"] as const).find((name) => request[name] === "");
   if (bound === undefined || request.allowEmptyPrefix) return;
   const hint = "add --allow-empty-prefix if that is intended";
@@ -56,10 +54,12 @@ export function rejectEmptyRange(
 
 /**
  * An operation of `kv txn` or `kv batch`, as a node accepts it. Throws USAGE for a delete with an empty prefix or start, which an
- * unset variable gives.
+ * unset variable gives, and for a prefix such as `app`.
  */
-export function checkedDeletion(operation: unknown, request: { readonly allowEmptyPrefix: boolean }): unknown {
+export function checkedDeletion(operation: unknown, subcommand: string, request: PrefixFlags): unknown {
   if (!isRecord(operation) || operation["op"] !== "del") return operation;
+  const prefix = bytesOfJson("prefix", operation);
+  rejectUnseparatedPrefix(`kv ${subcommand}`, prefix && utf8Text(prefix), request, { isOption: false });
   const name = ["prefix", "prefix_b64", "start", "start_b64"].find((each) => operation[each] === "");
   if (name === undefined) return operation;
   if (!request.allowEmptyPrefix) {

@@ -10,7 +10,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { type Change, printChanges } from "./changes.ts";
 import { kvCommand, messageOption } from "./hints.ts";
 import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
-import { rangeFromOptions, rejectEmptyRange } from "./range.ts";
+import { rangeFromOptions, rejectWideRange } from "./range.ts";
 import { diffDeployments, meansDeployment, revertDeployment } from "./revert_deployment.ts";
 import { newLeaseHint, reportObstacles, skipReasons } from "./revert_obstacles.ts";
 import { chosenRevision } from "./revision_at.ts";
@@ -75,7 +75,7 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   const { output } = context;
   const isAtomic = flagOrNegation(request, "atomic", "kv revert") ?? true;
   if (request.values && !request.dryRun) throw usageError("kv revert", "--values needs --dry-run");
-  rejectEmptyRange(request, "revert");
+  rejectWideRange(request, "revert");
   if (meansDeployment(request)) return revertDeployment(request, context);
   if (request.noFailOnHotfix) throw usageError("kv revert", "--no-fail-on-hotfix applies only to a deployment");
   using client = libraryClient(context);

@@ -48,7 +48,7 @@ export async function txn(request: RequestOf<"kv txn">, context: Context): Promi
 function withCheckedDeletions(body: unknown, request: RequestOf<"kv txn">): unknown {
   if (!isRecord(body)) return body;
   const checked = (branch: unknown): unknown =>
-    Array.isArray(branch) ? branch.map((operation) => checkedDeletion(operation, request)) : branch;
+    Array.isArray(branch) ? branch.map((operation) => checkedDeletion(operation, "txn", request)) : branch;
   return { ...body, then: checked(body["then"]), else: checked(body["else"]) };
 }
 

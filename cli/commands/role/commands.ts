@@ -1,6 +1,6 @@
 /** `proa role`: roles and their permissions. */
 import { keyEncoding } from "../../input/key_encoding.ts";
-import { allowEmptyPrefix } from "../../input/prefix_checks.ts";
+import { allowEmptyPrefix, allowUnseparatedPrefix } from "../../input/prefix_checks.ts";
 import { command, option, optional, required, yesFlag } from "../../parser/command.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, text } from "../../parser/values.ts";
@@ -32,7 +32,7 @@ const grant = command({
     "Replaces the role's permission on exactly these keys, if it has one. A user has the permissions of all of its " +
     "roles. With --lock, ACCESS defaults to readwrite, which a holder needs; read lets a user list or observe the lock.",
   args: { name, access: optional(choice("read", "write", "readwrite"), "read, write or readwrite"), key, end },
-  options: { ...keyOptions, allowEmptyPrefix },
+  options: { ...keyOptions, allowEmptyPrefix, allowUnseparatedPrefix },
   examples: [
     { command: "proa role grant app readwrite app/ --prefix", description: "all keys that begin with app/" },
     { command: "proa role grant app read motd", description: "one key" },

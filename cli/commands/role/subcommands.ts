@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import { parseBound, parseKey } from "../../input/key_encoding.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
-import { rejectEmptyPrefix } from "../../input/prefix_checks.ts";
+import { rejectWidePrefix } from "../../input/prefix_checks.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
@@ -16,7 +16,7 @@ import { adminOf } from "../../client/admin.ts";
 import { clientOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
 import type { Json } from "../../../src/api/types.ts";
-import { operandWords } from "../../../src/lib/text/shell_quote.ts";
+import { operandWords, prefixFlags } from "../../../src/lib/text/shell_quote.ts";
 import { escapeName } from "../../output/escape.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 
@@ -34,7 +34,7 @@ export async function grant({ access: given, ...keys }: RequestOf<"role grant">,
   if (access === undefined)
     throw usageError("role grant", "the access is missing", "specify read, write or readwrite, or --lock NAME");
   checkOneTarget("grant", keys);
-  rejectEmptyPrefix("role grant", keys.prefix === true ? keys.key : keys.prefix, keys);
+  rejectWidePrefix("role grant", keys.prefix === true ? keys.key : keys.prefix, keys);
   if (keys.key === "" && keys.end !== undefined && !keys.allowEmptyPrefix)
     throw usageError("role grant", "the start of the range is empty", "add --allow-empty-prefix if that is intended");
   if (keys.lease === undefined) {
@@ -58,7 +58,7 @@ function noteMeantPrefix(keys: PermissionOptions, access: Access, context: Conte
   const prefix = meantPrefix(given === undefined ? { key } : { prefix: given === true ? key : given });
   if (prefix === null) return;
   const reason = given === undefined ? "this permission covers one key" : "a prefix needs no *";
-  const command = proa`role grant ${operandWords([name, access], [`--prefix=${prefix}`])}`;
+  const command = proa`role grant ${operandWords([name, access], [`--prefix=${prefix}`, ...prefixFlags(prefix)])}`;
   noteCommand([`proa: warning: ${reason}; for all keys under the prefix: `, command], context);
 }
 

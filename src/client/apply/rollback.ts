@@ -5,7 +5,7 @@
 import { nullIfFailed, proa, type Hint } from "../../lib/errors.ts";
 import { compareBytes, prefixEnd } from "../../lib/bytes/key_order.ts";
 import { displayKey, isTypableKey, percentEncode, utf8Text } from "../../lib/text/key_text.ts";
-import { optionWords } from "../../lib/text/shell_quote.ts";
+import { optionWords, prefixFlags } from "../../lib/text/shell_quote.ts";
 import { featureLevels, keyBytes, keyText, type StoredDeployment } from "../../wire/mod.ts";
 import type { Admin } from "../admin.ts";
 import type { CallOptions } from "../calls.ts";
@@ -60,12 +60,11 @@ export async function chooseDeployment(
     : `the deployment before ${current.number} of ${name} is no longer kept`;
   // The state before a kept deployment is always kept.
   const before = [...prefixWords(prefix), "--rev", String(current.revision - 1)];
-  const empty = prefix.length === 0 ? ["--allow-empty-prefix"] : [];
   throw notFound(action, problem, [
     `to compare with the keys before deployment ${current.number}: `,
     proa`kv diff ${before}`,
     "; to restore them: ",
-    proa`kv revert ${before} ${empty}`,
+    proa`kv revert ${before} ${prefixFlags(utf8Text(prefix))}`,
   ]);
 }
 

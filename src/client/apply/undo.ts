@@ -1,7 +1,7 @@
 /** `ApplyResult.undo`: reverts the revision of one apply. */
 import { proa, ProaError } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/text/key_text.ts";
-import { optionWords } from "../../lib/text/shell_quote.ts";
+import { optionWords, prefixFlags } from "../../lib/text/shell_quote.ts";
 import type { CallOptions, MessageOptions } from "../calls.ts";
 import type { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
@@ -101,7 +101,7 @@ async function obstacleError(
   const names = obstacles.slice(0, namedKeysMax).map(({ key }) => displayKey(key));
   const more = obstacles.length > namedKeysMax ? ` and ${obstacles.length - namedKeysMax} more` : "";
   const problem = `${names.join(", ")}${more} cannot be reverted`;
-  const keys = [...optionWords("prefix", prefix), ...(prefix === "" ? ["--allow-empty-prefix"] : [])];
+  const keys = [...optionWords("prefix", prefix), ...prefixFlags(prefix)];
   const restore = proa`kv revert ${keys} --rev ${from} --space ${client.space}`;
   const remedy = obstacles.some(({ outcome }) => outcome === "conflict")
     ? [await wholeStateText(client, { selection: { prefix }, from, until }, limits), restore]

@@ -1,6 +1,6 @@
 /** Shell quoting for printed commands that contain a path or a key, so that they can be pasted. */
 import { exactBytes } from "./exact_text.ts";
-import { hasInvisible } from "./key_text.ts";
+import { hasInvisible, lacksSeparator } from "./key_text.ts";
 
 /** `windows` stands for both PowerShell and cmd.exe, because a program cannot tell which of them has started it. */
 export type Shell = "posix" | "windows";
@@ -57,6 +57,12 @@ export function quoteAlways(word: string): string {
 /** An option with its value. A separate value that begins with a dash could be read as another option. */
 export function optionWords(name: string, value: string): readonly string[] {
   return value.startsWith("-") ? [`--${name}=${value}`] : [`--${name}`, value];
+}
+
+/** The flag without which a suggested delete, revert or grant would refuse this prefix. Null stands for one that is not UTF-8. */
+export function prefixFlags(prefix: string | null): readonly string[] {
+  if (prefix === "") return ["--allow-empty-prefix"];
+  return prefix !== null && lacksSeparator(prefix) ? ["--allow-unseparated-prefix"] : [];
 }
 
 /** The words after the name of a command. If an operand would be read as an option, the operands follow `--`. */

@@ -7,7 +7,7 @@ import { lockNameOf, lockPrefix } from "../../client/leases/lock_entries.ts";
 import { type HintPart, type Permission, proa } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/bytes/key_order.ts";
 import type { KeyRange, Right } from "../../wire/mod.ts";
-import { operandWords } from "../../lib/text/shell_quote.ts";
+import { operandWords, prefixFlags } from "../../lib/text/shell_quote.ts";
 
 /** A permission on a key or a range. */
 export type KeyPermission = Exclude<MissingPermission, { kind: "root" }>;
@@ -163,7 +163,7 @@ function rangeArguments({ start, end }: KeyRange): readonly string[] {
   if (end === null || end.length === 0) return ["--prefix", "", "--allow-empty-prefix"];
   if (Buffer.compare(successor(start), end) === 0) return keyArguments([start]);
   return isSameRange(prefixRange(start), { start, end })
-    ? ["--prefix", ...keyArguments([start])]
+    ? ["--prefix", ...keyArguments([start]), ...prefixFlags(utf8Text(start))]
     : [...keyArguments([start, end]), ...(start.length === 0 ? ["--allow-empty-prefix"] : [])];
 }
 

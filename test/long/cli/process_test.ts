@@ -203,7 +203,7 @@ describe("kv", () => {
   test("del reports how many keys of a range it deleted", () =>
     withStub(answering(ok({ revision: 9, deleted: 1, kvs: [], more: false })), async (run, { requests }) => {
       expect((await run("kv del a")).stdout).toBe("ok rev=9\n");
-      expect((await run("kv del --prefix a")).stdout).toBe("ok rev=9 deleted=1\n");
+      expect((await run("kv del --prefix a --allow-unseparated-prefix")).stdout).toBe("ok rev=9 deleted=1\n");
       expect(requests.filter((request) => request.startsWith("DELETE"))).toEqual([
         "DELETE /v1/kv?key=a",
         "DELETE /v1/kv?start=a&end=b",

@@ -1,6 +1,6 @@
 /** The `proa kv` commands that correspond to the views Keys and Changes. Pure. */
 import { isTypableKey, keyBytes, percentEncode, utf8Text } from "../../../lib/text/key_text.ts";
-import { operandWords, optionWords } from "../../../lib/text/shell_quote.ts";
+import { operandWords, optionWords, prefixFlags } from "../../../lib/text/shell_quote.ts";
 import { type Bytes, commonFolder } from "../controls/bytes.ts";
 import type { Scope } from "../changes/change_feed.ts";
 import { defaultSpace } from "../frame/place.ts";
@@ -14,8 +14,7 @@ export function revisionCommand(
   options: readonly string[] = [],
 ): SuggestedCommand {
   const span = ["--rev", String(revision - 1), "--until", String(revision)];
-  const isEverything = subcommand === "revert" && scope.key === null && scope.prefix === "";
-  return kvCommand(subcommand, scope, [...span, ...(isEverything ? ["--allow-empty-prefix"] : []), ...options]);
+  return kvCommand(subcommand, scope, [...span, ...options]);
 }
 
 /** A scope with all of `keys`. It is `scope` itself if that is a key or a prefix which has them. */
@@ -36,8 +35,9 @@ export function kvCommand(
     texts: [typed = ""],
     flags,
   } = argumentsFor([key ?? prefix], space);
-  if (key === null) return proa`kv ${subcommand} ${optionWords("prefix", typed)} ${options} ${flags}`;
-  return proa`kv ${subcommand} ${operandWords([typed], [...options, ...flags])}`;
+  if (key !== null) return proa`kv ${subcommand} ${operandWords([typed], [...options, ...flags])}`;
+  const allowance = subcommand === "revert" ? prefixFlags(utf8Text(keyBytes(prefix))) : [];
+  return proa`kv ${subcommand} ${optionWords("prefix", typed)} ${options} ${allowance} ${flags}`;
 }
 
 /** The command that lists the results of a search. */
