@@ -116,8 +116,8 @@ export interface ArgumentSpec<T = unknown> {
   readonly arity: "required" | "optional" | "rest";
   /** The allowed values, if there are only a few. */
   readonly words: readonly string[];
-  /** The value of what was typed: one text, none, or any number, as `arity` says. */
-  read(texts: readonly string[]): T;
+  /** The value of what was typed: one text, none, or any number, as `arity` says. `isLiteral`: it follows `--`. */
+  read(texts: readonly string[], isLiteral?: boolean): T;
 }
 
 export interface OptionSpec<T = unknown> {
@@ -168,6 +168,22 @@ export function traitsOf(declared: Command, input?: Input<ArgumentSpecs, OptionS
 /** An argument that must be given. */
 export function required<T>(parse: Parse<T>, description: string): ArgumentSpec<T> {
   return { description, arity: "required", words: parse.words ?? [], read: (texts) => parse(only(texts)) };
+}
+
+/** A value, or where to read it. */
+export type ValueSource =
+  | { readonly kind: "text"; readonly text: string }
+  | { readonly kind: "file"; readonly path: string }
+  | { readonly kind: "stdin" };
+
+/** A required argument that is `-` for stdin, `@FILE`, or the value itself. After `--` it is always the value itself. */
+export function valueSource(description: string): ArgumentSpec<ValueSource> {
+  const read = (texts: readonly string[], isLiteral = false): ValueSource => {
+    const text = only(texts);
+    if (!isLiteral && text === "-") return { kind: "stdin" };
+    return !isLiteral && text.startsWith("@") ? { kind: "file", path: text.slice(1) } : { kind: "text", text };
+  };
+  return { description, arity: "required", words: [], read };
 }
 
 /** An argument that may be left out; then it is undefined. */

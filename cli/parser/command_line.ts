@@ -155,7 +155,10 @@ function invocationOf(command: Command, reading: Reading): Invocation {
   const args: Record<string, unknown> = {};
   Object.entries(command.args).forEach(([name, spec], at) => {
     const typed = reading.operands.slice(at, spec.arity === "rest" ? undefined : at + 1);
-    args[name] = readValue({ path, name, label: `<${kebabCase(name)}>`, typed }, (texts) => spec.read(texts));
+    const isLiteral = at >= reading.operands.length - reading.literalCount;
+    args[name] = readValue({ path, name, label: `<${kebabCase(name)}>`, typed }, (texts) =>
+      spec.read(texts, isLiteral),
+    );
   });
   const input = { args, options: readOptions({ path, specs: options }, reading) };
   const globals = readGlobals(reading);

@@ -22,6 +22,8 @@ export interface Reading {
   readonly texts: ReadonlyMap<string, readonly string[]>;
   /** For a command that starts a program, the number of operands before `--`. Null without `--`. */
   readonly separatorAt: number | null;
+  /** The number of words after `--`, which are the last operands. */
+  readonly literalCount: number;
   readonly stop: Stop | null;
 }
 
@@ -146,7 +148,8 @@ function read(argv: readonly string[], table: readonly Command[], { allowsLone }
   const { path, implied, declared: command, unknown, separatorAt, args } = current;
   const operands = args.slice(0, args.length - unknown.length);
   const alias = implied === null ? null : { typed, implied };
-  const reading = { path, alias, command, operands, unknown, texts, separatorAt, stop };
+  const literalCount = argv.includes("--") ? argv.length - argv.indexOf("--") - 1 : 0;
+  const reading = { path, alias, command, operands, unknown, texts, separatorAt, literalCount, stop };
   return { ...reading, stop: misreadingOf(argv, reading) ?? stop };
 }
 

@@ -383,7 +383,7 @@ test("a value that begins like a global flag stays whole, or is rejected", () =>
   expect(messageOf("del k -m -vague")).toBe("-vague");
   expect(() => messageOf("del k -m -ehost")).toThrow("--message needs a value");
   expect(parseCommandLine(["ls", "--search", "-v1"], commands).input.options.search).toBe("-v1");
-  expect(parseCommandLine(["put", "k", "--", "-v2"], commands).input.args.value).toBe("-v2");
+  expect(parseCommandLine(["put", "k", "--", "-v2"], commands).input.args.value.text).toBe("-v2");
   for (const value of ["-v2", "-q.5"])
     expect(() => parseCommandLine(["put", "k", value], commands)).toThrow("unknown option in place of the value");
 });

@@ -1,6 +1,8 @@
 /** What the commands for keys refuse, and when they fail although no request has failed. */
 import { expect, test } from "bun:test";
+import { kvCommand } from "../../cli/commands/kv/hints.ts";
 import type { Client } from "../../src/client/client.ts";
+import { hintText } from "../../src/lib/errors.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { enableUsers, passwords } from "../service/users.ts";
 import { commandsWith } from "./in_process.ts";
@@ -58,6 +60,19 @@ test("a delete or a revert with a prefix that lacks a separator needs --allow-un
     }
     for (const keys of ["session-", "user:", "7765622f --key-encoding hex", "web%2F --key-encoding percent"])
       expect(await proa(`proa kv del --ignore-missing --prefix ${keys}`), keys).not.toContain("exit");
+  }));
+
+test("a value after -- is literal, and a suggested put still reads stdin for a key with a leading dash", () =>
+  withCommands(async (proa, client) => {
+    for (const value of [`@${import.meta.path}`, "@alice", "-", "--"])
+      for (const words of ["put -- k", "kv put k --", "put k -m why --"]) {
+        expect(await proa(`proa ${words} '${value}'`, "stdin")).toStartWith("ok");
+        expect((await client.get("k"))?.text).toBe(value);
+      }
+    await proa("proa put k - --", "stdin");
+    expect((await client.get("k"))?.text).toBe("stdin");
+    await proa(hintText([kvCommand("put", { key: "-k" }, [], ["-"])]), "stdin");
+    expect((await client.get("-k"))?.text).toBe("stdin");
   }));
 
 test("a transaction whose condition is false exits with 6 unless it has an else branch", () =>

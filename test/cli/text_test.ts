@@ -229,11 +229,11 @@ describe("an error", () => {
 
 test("a non-UTF-8 argument is rejected, because the runtime has already lost its bytes", () => {
   for (const typed of [
-    () => readValueArgument("\uFFFD", { key: "k" }),
+    () => readValueArgument({ kind: "text", text: "\uFFFD" }, { key: "k" }),
     () => parseKey({ text: "a\uFFFD", encoding: "text", verb: "put" }),
     () => parseBound({ text: "\uFFFD", encoding: "text", verb: "list" }),
   ])
     expect(typed).toThrow("not valid UTF-8");
   expect(parseKey({ text: "%FF", encoding: "percent", verb: "put" })).toEqual(Uint8Array.of(0xff));
-  expect(readValueArgument("é", { key: "k" })).toEqual(Uint8Array.of(0xc3, 0xa9));
+  expect(readValueArgument({ kind: "text", text: "é" }, { key: "k" })).toEqual(Uint8Array.of(0xc3, 0xa9));
 });

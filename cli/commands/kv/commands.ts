@@ -1,5 +1,5 @@
 /** `proa kv`: reading and writing keys. */
-import { command, flag, option, optional, optionOr, repeatable, required } from "../../parser/command.ts";
+import { command, flag, option, optional, optionOr, repeatable, required, valueSource } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { allowEmptyPrefix, allowUnseparatedPrefix } from "../../input/prefix_checks.ts";
@@ -56,7 +56,7 @@ const put = command({
     "from its lease.",
   args: {
     key: required(text, "1 byte to 8 KiB"),
-    value: required(text, "0 bytes to 1 MiB; - for stdin, @FILE for a file"),
+    value: valueSource("0 bytes to 1 MiB; - for stdin, @FILE for a file; literal after --"),
   },
   options: {
     ifAbsent: flag("only if the key does not exist, else exit 6"),

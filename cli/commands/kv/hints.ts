@@ -20,9 +20,15 @@ export function kvCommand(
   options: readonly (string | number)[] = [],
   values: readonly string[] = [],
 ): SuggestedCommand {
-  const mustEncode = keyEncoding === "text" && [key, prefix, start, end].some((text = "") => !isTypableKey(text));
-  const typed = (text: string): string => (mustEncode ? percentEncode(Buffer.from(text)) : text);
+  // A key with a leading dash would need `--`, after which `-` and `@FILE` are literal values.
+  const mustHideDash = values.length > 0 && key?.startsWith("-") === true;
+  const mustEncode =
+    keyEncoding === "text" && (mustHideDash || [key, prefix, start, end].some((text = "") => !isTypableKey(text)));
   const encoding = mustEncode ? "percent" : keyEncoding;
+  const typed = (text: string): string => {
+    const encoded = mustEncode ? percentEncode(Buffer.from(text)) : text;
+    return mustHideDash ? `${encoding === "base64" ? "+" : "%2D"}${encoded.slice(1)}` : encoded;
+  };
   const range = Object.entries({ prefix, start, end }).flatMap(([name, text]) =>
     text === undefined ? [] : optionWords(name, typed(text)),
   );

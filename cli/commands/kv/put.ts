@@ -3,6 +3,7 @@ import { fstatSync, statSync } from "node:fs";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { parseKey } from "../../input/key_encoding.ts";
+import type { ValueSource } from "../../parser/command.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { putKey } from "../../../src/client/http/kv_requests.ts";
 import { optionWords } from "../../../src/lib/text/shell_quote.ts";
@@ -42,11 +43,11 @@ const stdin = 0;
 const { valueBytesMax } = defaultCommandLimits;
 
 /**
- * The bytes of `text`. Throws TOO_LARGE beyond what nodes accept, without reading further, and USAGE for an unreadable
+ * The bytes of a value. Throws TOO_LARGE beyond what nodes accept, without reading further, and USAGE for an unreadable
  * file or an empty stream.
  */
 export function readValueArgument(
-  text: string,
+  source: ValueSource,
   keys: TypedKeys,
   options: readonly string[] = [],
 ): Uint8Array<ArrayBuffer> {
@@ -54,15 +55,15 @@ export function readValueArgument(
   const unreadableHint = ["@FILE reads a file; to store the text itself, pass it through stdin: ", fromStdin];
   const notTextMessage = { action: "read the value argument", hint: ["pass the bytes through stdin: ", fromStdin] };
   const value =
-    text === "-"
+    source.kind === "stdin"
       ? readFully(stdin, valueBytesMax)
-      : text.startsWith("@")
-        ? fileBytes(text.slice(1), { what: "the value", bytesMax: valueBytesMax, hint: unreadableHint })
-        : argumentBytes(text, notTextMessage);
-  if (value?.length === 0 && isStream(text))
+      : source.kind === "file"
+        ? fileBytes(source.path, { what: "the value", bytesMax: valueBytesMax, hint: unreadableHint })
+        : argumentBytes(source.text, notTextMessage);
+  if (value?.length === 0 && isStream(source))
     throw usageError(
       "kv put",
-      `${text === "-" ? "stdin" : "the pipe"} is empty, perhaps because a command has failed`,
+      `${source.kind === "stdin" ? "stdin" : "the pipe"} is empty, perhaps because a command has failed`,
       ["to store an empty value: ", kvCommand("put", keys, options, [""])],
     );
   if (value !== null && value.length <= valueBytesMax) return value;
@@ -72,8 +73,8 @@ export function readValueArgument(
 }
 
 /** Whether the value comes from another program, whose failure looks like the end of its output. */
-function isStream(text: string): boolean {
-  if (text === "-") return !fstatSync(stdin).isFile();
-  if (!text.startsWith("@") || text === "@/dev/null") return false;
-  return statSync(text.slice(1), { throwIfNoEntry: false })?.isFile() !== true;
+function isStream(source: ValueSource): boolean {
+  if (source.kind === "stdin") return !fstatSync(stdin).isFile();
+  if (source.kind === "text" || source.path === "/dev/null") return false;
+  return statSync(source.path, { throwIfNoEntry: false })?.isFile() !== true;
 }

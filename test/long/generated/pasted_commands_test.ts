@@ -102,7 +102,7 @@ shellTest("the printed commands for a key of any bytes act on that key, in its s
       const scope = { space: "team", key: null, prefix: stem.toString("latin1") };
       await paste(`${hintText(revisionCommand("revert", scope, await client.revision()))} --endpoints ${endpoint}`);
       expect(await stored()).toBe("abc");
-      await paste(await kv("put", "--ttl=1h", "--", `${typed}/b`, "@missing"), "x");
+      await paste(await kv("put", "--ttl=1h", "--", `${typed}/b`, "\ufffd"), "x");
       expect([await stored(), (await client.get(all[1]))?.lease > 0]).toEqual(["axc", true]);
     };
     await check(Buffer.from("\r"));
