@@ -200,8 +200,8 @@ test("the hint of each guard names an option that lifts only that guard", () =>
   withCommands(async ({ proa }) => {
     const optionFor = async (line: string, input: string) => /hint: .*add (--[a-z-]+)/.exec(await proa(line, input))[1];
     for (const [verb, prefixes] of [
+      ["import --delete", ["''", "app"]], // first, because its keys would be hotfixes of a deployed prefix
       ["apply -", ["''", "app"]],
-      ["import --delete", ["''", "app"]],
     ] as const) {
       for (const prefix of prefixes) {
         const line = `proa kv ${verb} --prefix ${prefix}`;

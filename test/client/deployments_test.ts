@@ -308,3 +308,15 @@ test("a folder moves to its own deployment with its values, and neither prefix o
     expect(await refusalOf("app/db/", db)).toContain("keys of the deployment of app/:");
     expect((await client.apply("app/", { a: 2 })).deleted).toEqual(["db/host"]);
   }));
+
+test("an import with --delete takes back neither a hotfix of a deployed prefix nor an inner deployment", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
+    const importTo = (prefix) => proa(`proa kv import - --from yaml --prefix ${prefix} --delete`, "a: 1\n");
+    await client.apply("app/", { a: 2 });
+    for (const key of ["app/a", "app/new", "plain/a"]) await client.put(key, "9");
+    expect(await importTo("app/")).toContain("changed outside of a deployment: app/a, app/new");
+    expect(await importTo("plain/")).toContain("imported 1 keys");
+    await client.apply("plain/inner/", { b: 1 });
+    expect(await importTo("plain/")).toContain("keys of the deployment of plain/inner/");
+  }));

@@ -43,7 +43,10 @@ import type { RequestOf } from "../index.ts";
 import type { WithPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import type { SkippedKey } from "../../../src/client/apply/plan.ts";
-import { shrinkRefusal, unwritableRefusal } from "../../../src/client/apply/refusals.ts";
+import { hotfixesIn } from "../../../src/client/apply/hotfixes.ts";
+import { deployedAround, foreignKeysIn } from "../../../src/client/apply/owners.ts";
+import { hotfixRefusal, shrinkRefusal, unwritableRefusal } from "../../../src/client/apply/refusals.ts";
+import { isPrefixOf } from "../../../src/lib/bytes/key_order.ts";
 import { type KeyDecision, Planner } from "../../../src/client/apply/planner.ts";
 
 export type ImportRequest = WithPrefix<RequestOf<"kv import">>;
@@ -104,10 +107,23 @@ export async function importSource(
     omissionRefusal(opened, deletions) ??
     (await blankRefusalIn(client, input.pairs, request)) ??
     (allowsShrink ? null : shrinkRefusal({ stored: plan.storedCount, deleted: plan.extra.length })) ??
-    unwritableRefusal(plan.outdated);
+    unwritableRefusal(plan.outdated) ??
+    (request.delete ? await deployedKeysRefusal(client, deletions.prefix, plan) : null);
   if (refusal !== null) throw refusalError("import", refusal, plan.revision);
   noteOmittedNames(opened, deletions, context);
   if (!request.dryRun) await synchronize(client, { ...request, ...input, plan, types }, writes, context);
+}
+
+/** Under a deployed prefix, --delete takes back nothing that an apply would not. */
+async function deployedKeysRefusal(client: Client, prefix: Uint8Array, plan: Plan) {
+  const { revision } = plan;
+  const prefixes = await deployedAround(client, prefix, {});
+  const changes = plan.changes.filter(({ key }) => prefixes.some((one) => isPrefixOf(one.prefix, key)));
+  const keys = plan.stored.filter(({ lease }) => lease === 0);
+  const foreignKeys = await foreignKeysIn(client, { prefix, prefixes, revision, keys }, {});
+  const refusal = hotfixRefusal(await hotfixesIn(client, { changes, foreignKeys }, { revision }));
+  const hint = `add the changes that should stay to the input, or use kv apply with --if-rev ${revision} to overwrite hotfixes`;
+  return refusal && { ...refusal, hint };
 }
 
 /** Before keys are deleted. Throws USAGE. */
@@ -318,6 +334,8 @@ interface Plan {
   readonly writes: readonly Pair[];
   /** Keys under the prefix that the input does not have. */
   readonly extra: readonly KeyValue[];
+  /** The stored versions of the keys that differ. */
+  readonly stored: readonly KeyValue[];
   /** The number of stored keys that the input can change or delete. */
   readonly storedCount: number;
   /** The keys whose `if_rev` does not hold. */
@@ -363,6 +381,7 @@ async function readPlan(client: Client, { pairs, spool }: ImportInput, deletePre
     revision,
     writes,
     extra,
+    stored: changes.flatMap(({ before }) => before ?? []),
     storedCount,
     outdated,
     changes: changes.sort((a, b) => Buffer.compare(a.key, b.key)),
