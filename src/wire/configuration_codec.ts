@@ -164,7 +164,15 @@ export const storedDeployment = fields({
 
 const deploymentsBody = fields({
   /** In the order of the prefixes. The deployments of each are newest first, so the first has the number that is in effect. */
-  prefixes: list(u32, fields({ prefix: shortBytes, deployments: list(u32, storedDeployment) })),
+  prefixes: list(
+    u32,
+    fields({
+      prefix: shortBytes,
+      /** The revision of the newest deployment or rollback, even if an erasure has emptied the list. */
+      deployedAt: u53,
+      deployments: list(u32, storedDeployment),
+    }),
+  ),
 });
 export type DeploymentsResponse = ValueOf<typeof deploymentsBody> & { readonly revision: number };
 

@@ -287,6 +287,8 @@ test("an apply and a rollback leave an inner prefix to its own deployments", () 
     expect(await client.apply("app/", { a: 3 }, { failOnHotfix: false })).toMatchObject({ deleted: ["z"] });
     await client.rollback("app/", { deployment: 2 });
     expect(await documentOf(client)).toEqual({ a: 2, z: 2, secrets: { token: "by hand", none: null } });
+    await erase(client);
+    expect(await client.apply("app/", { a: 4, z: 2 }, { failOnHotfix: false })).toMatchObject({ deleted: [] });
   }));
 
 test("a folder moves to its own deployment with its values, and neither prefix overwrites the other unasked", () =>

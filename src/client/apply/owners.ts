@@ -45,7 +45,7 @@ export async function foreignKeysIn(
   if (!prefixes.some(isOther)) return [];
   const keys = state.keys.map(({ key, modRevision }) => {
     const around = prefixes.filter((one) => isPrefixOf(one.prefix, key));
-    return { key, modRevision, innermost: around[0], writer: around.find((one) => deployedAt(one) >= modRevision) };
+    return { key, modRevision, innermost: around[0], writer: around.find((one) => one.deployedAt >= modRevision) };
   });
   const contested = keys.filter(({ innermost, writer }) => writer !== undefined && writer !== innermost);
   const marked = await deployedRevisions(store, { revision, keys: contested }, options);
@@ -55,8 +55,4 @@ export async function foreignKeysIn(
     const owner = isDeployed === true ? (writer ?? innermost) : innermost;
     return owner !== undefined && isOther(owner) ? { key, owner: owner.prefix } : [];
   });
-}
-
-function deployedAt({ deployments }: DeployedPrefix): number {
-  return deployments[0]?.revision ?? 0;
 }

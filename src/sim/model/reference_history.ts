@@ -52,10 +52,11 @@ export function expectedResponse(
   if (query.kind === "created") return unreadable(view, query.revision ?? revision) ?? expectedCreated(view, query);
   if (query.kind === "turn") return { revision, turn: expectedTurn(view, query) };
   if (query.kind === "deployments") {
-    const kept = overlapping(view.pasts, query).filter(({ deployments }) => deployments.length > 0);
-    const listed = kept.map(({ prefix, deployments }) => {
+    const listed = overlapping(view.pasts, query).map((past) => {
+      const { prefix } = past;
       const isWhole = query.start <= prefix && spanOfPrefix(prefix).end <= query.end;
-      return { prefix, deployments: deployments.map((one) => (isWhole ? one : { ...one, author: "", message: "" })) };
+      const deployments = past.deployments.map((one) => (isWhole ? one : { ...one, author: "", message: "" }));
+      return { prefix, deployedAt: deployedUpTo(past, Infinity), deployments };
     });
     return { revision, prefixes: listed };
   }

@@ -86,7 +86,11 @@ export interface ReadResponse {
     readonly validUntil: number;
     readonly isUnchanged: boolean;
   };
-  readonly prefixes?: readonly { readonly prefix: string; readonly deployments: readonly Deployment[] }[];
+  readonly prefixes?: readonly {
+    readonly prefix: string;
+    readonly deployedAt: number;
+    readonly deployments: readonly Deployment[];
+  }[];
 }
 
 /** Reused, because runs make millions of requests. */
@@ -161,8 +165,9 @@ function decodeResult(query: ReadQuery, response: Uint8Array): ReadResponse {
     }
     case "deployments": {
       const { revision, prefixes } = wire.readDeploymentsResponse(reader);
-      const named = prefixes.map(({ prefix, deployments }) => ({
+      const named = prefixes.map(({ prefix, deployedAt, deployments }) => ({
         prefix: wire.keyText(prefix),
+        deployedAt,
         deployments: deployments.map(({ second: _, ...deployment }) => deployment),
       }));
       return { revision, prefixes: named };

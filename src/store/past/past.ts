@@ -97,11 +97,11 @@ export class Past {
 
   /** The reader of a part of a prefix learns no author or message, because a deployment may have changed none of its keys. */
   deploymentsOf(range: KeyRange): DeploymentsResponse["prefixes"] {
-    const found = this.prefixes.overlapping(range).filter(({ deployments }) => deployments.length > 0);
-    return found.map((journal) => {
+    return this.prefixes.overlapping(range).map((journal) => {
       const hidden = journal.isWithin(range) ? {} : { author: noAuthor, message: "" };
       return {
         prefix: journal.prefix,
+        deployedAt: journal.deployedUpTo(Infinity),
         deployments: journal.deployments.map((one) => ({ ...one, ...hidden })).reverse(),
       };
     });
