@@ -212,7 +212,10 @@ export async function keepRegistered(draw: Draws, holdMs: number): Promise<void>
     check(wasDetached || reference !== session.reference, "U6", () => `${session.name} was refused ${key}`);
     return null;
   });
-  if (registration === null) return void (await library.txn({ if: [{ key, lease: 0 }], then: [{ delete: key }] }));
+  if (registration === null) {
+    await library.txn({ if: [{ key, lease: 0 }], then: [{ delete: key }] });
+    return;
+  }
   const found = () => reference.store.keys.get(key);
   const isRejected = (): boolean => registration.error !== null && registration.error.code !== "LEASE_LOST";
   for (let rounds = random.integer(0, 3); rounds > 0; rounds--) {
