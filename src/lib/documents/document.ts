@@ -196,7 +196,8 @@ function* recordedFolders(types: TypedKeys["types"], start: number): Generator<v
     const names = namesOf(textOfKey(bytes)?.slice(start) ?? "", record);
     let folder = root;
     const ends = (mayHoldKeys(record) ? names : names.slice(0, -1)).map((name) => {
-      for (const part of name.split("/")) folder = (folder.inner ??= new Map()).getOrInsertComputed(part, newFolder);
+      for (const part of name.split("/"))
+        folder = (folder.inner ??= new Map<string, Folder>()).getOrInsertComputed(part, newFolder);
       return folder;
     });
     for (let end = ends.pop(); end !== undefined; end = ends.pop()) {

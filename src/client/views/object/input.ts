@@ -4,7 +4,6 @@ import { DocumentError, documentOf, type Leaf, leafOf, type Mapping } from "../.
 import { utf8Text } from "../../../lib/text/key_text.ts";
 import { numberOf } from "../../../lib/documents/value_types.ts";
 import { keyText } from "../../../wire/mod.ts";
-import type { KeyValue } from "../../keys/key_value.ts";
 import type { ChangedKey, TypedState } from "../../watch/typed_keys.ts";
 import { ValidationError } from "../codec.ts";
 import type { Declared } from "./declared_types.ts";
