@@ -94,15 +94,18 @@ export function jsonText(key: Uint8Array, value: unknown, { rejectsUndefined = f
   return convert(key, () => JSON.stringify(value, rejectsUndefined ? rejectLossyOrUndefined : rejectLossy));
 }
 
-function rejectLossyOrUndefined(name: string, value: unknown): unknown {
+function rejectLossyOrUndefined(this: object, name: string, value: unknown): unknown {
   if (name !== "" && value === undefined) throw new TypeError(`${name}: it is undefined; write null for no value`);
-  return rejectLossy(name, value);
+  return rejectLossy.call(this, name, value);
 }
 
 /** `JSON.stringify` would silently turn these values into null, `{}` or nothing. */
-function rejectLossy(name: string, value: unknown): unknown {
+function rejectLossy(this: object, name: string, value: unknown): unknown {
   const where = name === "" ? "" : `${name}: `;
   if (typeof value === "number" && !Number.isFinite(value)) throw new TypeError(`${where}JSON cannot hold ${value}`);
+  // `value` is the result of `toJSON`.
+  if (value === null && typeName(Reflect.get(this, name)) === "Date")
+    throw new TypeError(`${where}JSON cannot hold an invalid Date`);
   if (name === "" && value === undefined) throw new TypeError("JSON cannot hold undefined");
   const isLossy = [Map, Set, Promise, Function, Error, RegExp, ArrayBuffer].some((type) => value instanceof type);
   if (isLossy || ArrayBuffer.isView(value))
