@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import * as v from "valibot";
 import { z } from "zod";
-import * as mini from "zod/mini";
 import { type Schema, ValidationError } from "../../src/connect.ts";
 import { rejection } from "../helpers/errors.ts";
 import { get, putTexts, withClient } from "../runtime/client/typed_reads.ts";
@@ -23,7 +22,7 @@ const schemas: Readonly<Record<string, Schema>> = {
   }),
   "a repeated id": z.object({ ...members, a: url(), b: url() }),
   "a default that throws": z.object({ ...members, port: members.port.default(missing) }),
-  "zod Mini": mini.object({ debug: mini.coerce.boolean(), port: mini.catch(mini.number(), 80) }),
+  "no converter, as in zod Mini": new z.core.$ZodObject({ type: "object", shape: members }),
   "a lazy member of Valibot": v.object({
     debug: v.boolean(),
     port: v.fallback(
