@@ -33,7 +33,7 @@ export function kvCommand(
     text === undefined ? [] : optionWords(name, typed(text)),
   );
   if (["del", "revert"].includes(subcommand)) {
-    if (prefix !== undefined) range.push(...prefixFlags(prefixText(prefix, keyEncoding)));
+    if (prefix !== undefined) for (const flag of prefixFlags(prefixText(prefix, keyEncoding))) range.push(flag);
     else if (start === "" || end === "") range.push("--allow-empty-prefix");
   }
   const flags = [...range, ...options.map(String), ...(encoding === "text" ? [] : ["--key-encoding", encoding])];

@@ -31,7 +31,7 @@ export function withUnseen({
 export function comparableText(value: unknown): string | undefined {
   return JSON.stringify(value, (_, part: unknown) => {
     if (typeof part === "bigint") return `${part}n`;
-    if (part instanceof Map || part instanceof Set) return [...part];
+    if (part instanceof Map || part instanceof Set) return Array.from<unknown>(part);
     return isRecord(part) ? Object.fromEntries(Object.entries(part).sort(([a], [b]) => (a < b ? -1 : 1))) : part;
   });
 }
@@ -73,15 +73,14 @@ function mergedList(stored: readonly unknown[], seen: unknown, next: readonly un
   const elements = stored.map((element, at) => ({ stored: element, seen: memberOf(seen, String(at)) }));
   const byText = Map.groupBy(elements, (element) => comparableText(element.seen));
   const taken = new Map<string | undefined, number>();
-  let hasNew = false;
   const list = next.map((element, at) => {
     const text = comparableText(element);
     const count = taken.get(text) ?? 0;
     taken.set(text, count + 1);
     const same = byText.get(text)?.[count];
-    hasNew ||= same === undefined;
     return same === undefined ? element : merged({ ...same, next: element }, [...path, String(at)]);
   });
+  const hasNew = taken.entries().some(([text, count]) => count > (byText.get(text)?.length ?? 0));
   // An element that is gone was deleted, unless it may have become a new one, or has a twin that remains.
   for (const [text, twins] of byText) {
     const count = taken.get(text) ?? 0;
