@@ -122,8 +122,8 @@ export interface NodeParts {
 
 export interface AttachedApplication<T> {
   readonly member: Member;
-  /** Runs when the data is loaded and no port is open yet. */
-  beforeListening?(self: ServerAddress): Promise<void>;
+  /** Runs when the data is loaded and no port is open yet. Only a node that `isAlone` can lead by then. */
+  beforeListening?(self: ServerAddress, isAlone: () => boolean): Promise<void>;
   /** Opens the client ports. */
   listen(ports: Ports): Promise<{ readonly peers: PeerApi; readonly onServing: () => T }>;
 }
@@ -261,10 +261,15 @@ async function start<T>(
         });
   running.defer(() => transport.close());
 
+  const recorded = [
+    ...(settings.startRecord?.peers ?? []),
+    ...recordedPeerAddresses(environment.membersDirectory, data),
+  ];
+  const isAlone = (): boolean => hasNoPeers(member?.stateOf(0) ?? null, [...recorded, ...(settings.join ?? [])]);
   let discovery: PeerDiscovery | null = null;
   const config = {
     ...driverConfigOf(settings, identity, () => isOpen),
-    knownPeers: () => discovery?.knownPeers ?? null,
+    knownPeers: () => (discovery === null ? (isAlone() ? [] : null) : discovery.knownPeers),
   };
   const attached = await application.attach(settings, {
     identity,
@@ -281,7 +286,7 @@ async function start<T>(
   await warnOfCertificateHost(settings, self, logger);
   if (!isManaged(settings)) void secure?.tls.warnOfRefusal(); // a managed node issues its own certificates
   await environment.beforeListening?.(member);
-  await attached.beforeListening?.(self);
+  await attached.beforeListening?.(self, isAlone);
   if (unprotected !== null) throw unprotected; // a start that sets up its CA has begun again by now
 
   const own = addressesOf(self);
@@ -289,7 +294,7 @@ async function start<T>(
   discovery = new PeerDiscovery({
     settings,
     contacts: [...(etcdMember?.contacts.peers ?? []), ...(hasServicePort ? (etcdMember?.contacts.services ?? []) : [])],
-    recorded: [...(settings.startRecord?.peers ?? []), ...recordedPeerAddresses(environment.membersDirectory, data)],
+    recorded,
     clock: systemClock,
     clusterId: identity.clusterId,
     member,
@@ -321,6 +326,15 @@ async function start<T>(
   );
   const ports = [bound.replicate.port, bound.service.port];
   return { handle: listening.onServing(), self: own, ports, running: running.move() };
+}
+
+/**
+ * Whether the node is the only member, and needs no other node to lead. After an accepted loss it must first ask `contacts`,
+ * because its log may have lost them as members (rule P19).
+ */
+function hasNoPeers(state: Readonly<RaftState> | null, contacts: readonly string[]): boolean {
+  if (state === null || membersOf(state.membership).join() !== String(state.id)) return false;
+  return state.floor === null || (state.floor.epoch !== undefined && contacts.length === 0);
 }
 
 /**

@@ -163,10 +163,10 @@ async function attachStore(
   faultInjection?.listen((links) => node.emit({ kind: "faults-set", facts: { links } }));
   return {
     member,
-    async beforeListening(self) {
+    async beforeListening(self, isAlone) {
       nodeConfig.etcd = etcdAddressOf(self, settings);
       if (mayHaveLostPki) await waitForReplay(node); // the CA may be in the log, and in no snapshot yet
-      await managed.beforeListening(node, settings, secure);
+      await managed.beforeListening(node, settings, secure, isAlone);
       if (settings.insecure !== true) await rejectOpenPeerPort(node, running);
       if (settings.etcdMember !== undefined) lockOutEtcd(data);
     },

@@ -110,10 +110,8 @@ export class ManagedNode {
     if (this.state !== null) {
       (await import("../checks/pki_files.ts")).checkPki({ directory: data });
       if ((log?.bounds(0).last ?? 0) === 0) rejectEarlyMove(this.state.member);
-      if (managed?.newCa !== true || isAlone) return;
-      throw new ProaError("USAGE", "Cannot use --new-ca: the cluster has more than one member", {
-        hint: `start the nodes without it, and run ${rotationLine(this.state.member.clusterId)}`,
-      });
+      if (managed?.newCa === true && !isAlone) throw newCaError(this.state.member);
+      return;
     }
     if (log === null || managed === undefined) return;
     const lacksCa = (): boolean => readCommitted(log, ({ records }) => authorityIn(records) === null) === true;
@@ -155,11 +153,17 @@ export class ManagedNode {
     }
   }
 
-  async beforeListening(node: Node, settings: NodeSettings, secure: NodeSecurity | null): Promise<void> {
+  async beforeListening(
+    node: Node,
+    settings: NodeSettings,
+    secure: NodeSecurity | null,
+    isAlone: () => boolean,
+  ): Promise<void> {
     const { data, managed, tls, insecure } = settings;
     this.node = node;
     if (this.state !== null) {
-      if (!isSoleMember(node)) return;
+      if (managed?.newCa === true && !isAlone()) throw newCaError(this.state.member);
+      if (!isAlone()) return;
       this.token = await initializeIfNeeded(node, new PkiDirectory(data), managed);
       if (this.token === null) return;
       await this.state.maintenance.follow(requireAuthority(node.records));
@@ -167,7 +171,7 @@ export class ManagedNode {
       return;
     }
     const isRestored = authorityIn(node.records) !== null && tls === null && insecure !== true;
-    if (managed?.init === true || isRestored) await createPki(node, settings, this.environment.logger);
+    if (managed?.init === true || isRestored) await createPki(node, settings, isAlone, this.environment.logger);
     if (managed?.token) throw foreignDataError(data);
   }
 
@@ -195,10 +199,10 @@ export class ManagedNode {
 }
 
 /** Sets up a CA for a node that already has data: the CA stored in that data, as after a restore, or a new one. */
-async function createPki(node: Node, settings: NodeSettings, logger: Logger): Promise<never> {
-  if (isSoleMember(node)) await waitUntilLeading(node);
+async function createPki(node: Node, settings: NodeSettings, isAlone: () => boolean, logger: Logger): Promise<never> {
+  if (isAlone()) await waitUntilLeading(node);
   const stored = authorityIn(node.records);
-  if (stored === null && !isSoleMember(node)) throw severalMembersError();
+  if (stored === null && !isAlone()) throw severalMembersError();
   const { cluster, cluster_id: clusterId } = node.status(0);
   const { cert, key } = stored ?? (await (await import("../../net/tls/issue.ts")).newAuthority(cluster));
   const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], wantsPromotion: false };
@@ -217,6 +221,12 @@ function foreignDataError(data: string): ProaError {
   const hint = "join with an empty --data directory";
   return new ProaError("DATA_FOREIGN", `Cannot join with a token: ${data} holds the data of another cluster`, {
     hint,
+  });
+}
+
+function newCaError({ clusterId }: MemberFile): ProaError {
+  return new ProaError("USAGE", "Cannot use --new-ca: the cluster has more than one member", {
+    hint: `start the nodes without it, and run ${rotationLine(clusterId)}`,
   });
 }
 
@@ -297,10 +307,6 @@ async function whileLocked(
 ): Promise<void> {
   wrapDirectoryErrors("create", directory, () => createDirectory(directory));
   await whileHolding(lockDirectory({ runtime, directory }), work);
-}
-
-function isSoleMember(node: Node): boolean {
-  return membersOf(node.inspect(0).membership).join() === String(node.id);
 }
 
 /** A node that has received no entries cannot sign the request that would store its new address. */
