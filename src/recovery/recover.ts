@@ -20,7 +20,8 @@ import {
   type OfflineSegments,
 } from "../storage/mod.ts";
 import { revokeLostHosts } from "./lost_hosts.ts";
-import { endSavedRotation, markCaInherited } from "./restored_ca.ts";
+import { endSavedRotation, keepLostRotation, markCaInherited } from "./restored_ca.ts";
+import { PkiDirectory } from "../server/managed/pki_directory.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
@@ -77,6 +78,7 @@ export async function recoverDirectory(
     const self = addressOf(survivor, directory, request);
     const beginsEpoch = survivor.replica !== null || request.keepsRevisions !== true;
     if (beginsEpoch) requireClock(Date.now());
+    if (survivor.replica === null) keepLostRotation(survivor.store, new PkiDirectory(directory));
     await request.confirm(survivor, spaces);
 
     lock ??= lockDirectory({ runtime, directory });

@@ -1,10 +1,13 @@
 /** Accepted losses in a cluster with its own CA, whose start and certificates depend on the log (rule P19). */
 import { expect, test } from "bun:test";
-import { dirname } from "node:path";
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { type EmbeddedHost, withEmbeddedHosts } from "../e2e/embedded_host.ts";
 import { pki } from "../e2e/host.ts";
+import { until } from "../helpers/until.ts";
 
 const data = dirname(pki);
+const hourMs = 3_600_000;
 
 /** Restarts the node, so that its database has all earlier writes. */
 const checkpoint = (host: EmbeddedHost): Promise<void> => host.restart();
@@ -20,6 +23,8 @@ async function acceptLoss(host: EmbeddedHost): Promise<void> {
   await loseEnd(host);
   expect(await host.ok("proa node repair --accept-loss --yes")).toContain("votes again");
 }
+
+const trustedBy = ({ home }: EmbeddedHost): string => readFileSync(join(home, pki, "ca.crt"), "utf8");
 
 test.each([
   ["its last write", "", ""],
@@ -51,5 +56,41 @@ test(
     expect(await a.refusal("--existing --init --new-ca")).toContain("more than one member");
     await a.embed("--existing");
     expect(await a.ok("proa get k")).toBe("kept");
+  }),
+);
+
+/** The overlaps of the rotations before and after the checkpoint. */
+test.each([
+  ["a whole rotation", [], [0]],
+  ["the end of a rotation", [hourMs], [0]],
+  ["the start of a rotation", [], [hourMs]],
+  ["a rotation, and the start of the next", [], [0, hourMs]],
+])("the CA stays as it was after an accepted loss of %s", (_, kept, lost) =>
+  withEmbeddedHosts(async (a) => {
+    await a.init();
+    await a.ok("proa context export first.json");
+    for (const overlapMs of kept) await a.rotate(overlapMs);
+    await checkpoint(a);
+    for (const overlapMs of lost) await a.rotate(overlapMs);
+    const [trusted, { fingerprint, previous }] = [trustedBy(a), await a.admin.ca()];
+    await acceptLoss(a);
+    await a.embed("--existing", "had lost a rotation");
+    await until("the node follows the record", async () => (await a.admin.ca()).waiting_for.length === 0);
+    const status = await a.admin.ca();
+    expect(status.fingerprint).toBe(fingerprint);
+    if (lost.includes(0)) await a.fails('PROA_CONNECTION="$(cat first.json)" proa put k v', 8, "");
+    else expect([trustedBy(a), status.previous?.fingerprint]).toEqual([trusted, previous?.fingerprint]);
+  })(),
+);
+
+test(
+  "a recovery keeps the CA of a rotation that the survivor's log has lost",
+  withEmbeddedHosts(async (a) => {
+    await a.init();
+    await checkpoint(a);
+    await a.rotate();
+    const { fingerprint } = await a.admin.ca();
+    await loseEnd(a);
+    expect(JSON.parse(await a.ok("proa node recover --yes --json"))).toMatchObject({ trusted_ca: { fingerprint } });
   }),
 );

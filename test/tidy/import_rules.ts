@@ -98,7 +98,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "every layer has files",
   },
   {
-    from: /^src\/recovery\/(startup_files|replica_directory|repair|local_repair|accept_loss|waiting_logs)\.ts$/,
+    from: /^src\/recovery\/(startup_files|replica_directory|repair|local_repair|accept_loss|waiting_logs|recover|restored_ca)\.ts$/,
     to: /^src\/(server\/|net\/tls\/|runtime\/current\.ts$)/,
     because: "a node must be able to start in the directory",
   },

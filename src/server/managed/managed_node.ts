@@ -285,7 +285,9 @@ async function initializeIfNeeded(
   if (stored !== null && !isReplaced && !(options?.init === true && isRestored)) return null;
   const authority = isReplaced
     ? await (await import("../../net/tls/issue.ts")).newAuthority(node.status(0).cluster)
-    : (stored ?? pki.authority());
+    : stored === null
+      ? pki.authority()
+      : (pki.newerAuthority(stored) ?? stored);
   assert(authority !== null, "the only member of a cluster has no CA key");
   const token = options?.token?.();
   return initializeCluster(node, authority, token?.caFingerprint === null ? token : null);

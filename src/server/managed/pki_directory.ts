@@ -32,7 +32,7 @@ import {
 } from "../../storage/mod.ts";
 import type { StartOptions } from "../settings.ts";
 import { splitPem } from "../../net/tls/pem.ts";
-import type { Authority } from "../../service/join/join_records.ts";
+import { type Authority, replacedKeyIds } from "../../service/join/join_records.ts";
 import { type Cryptography, x509Cryptography } from "../../service/join/cryptography.ts";
 import { certificateHost } from "../../net/tls/names.ts";
 
@@ -206,6 +206,37 @@ export class PkiDirectory {
   history(): readonly string[] {
     const former = this.read("ca.history")?.match(/\w+/g) ?? [];
     return [...former, ...this.trusted().map(this.cryptography.fingerprintOf)];
+  }
+
+  /**
+   * The CA according to these files, if they show a step of a rotation that `recorded` lacks; otherwise null. Only a log that
+   * has lost entries stays behind the files.
+   */
+  newerAuthority(recorded: Authority): Authority | null {
+    const own = this.authority();
+    if (own === null) return null;
+    const { cryptography } = this;
+    const { keyIdOf, fingerprintOf } = cryptography;
+    const trusted = this.trusted();
+    const isTrusted = (cert: string): boolean => trusted.some((one) => keyIdOf(one) === keyIdOf(cert));
+    const crossCert = this.read("cross.crt");
+    const replaced = replacedKeyIds(recorded, cryptography);
+    const { cert, previous, unknownTo = [] } = recorded;
+    if (keyIdOf(own.cert) === keyIdOf(cert)) {
+      // A node that has joined during the rotation does not trust the old CA yet, but has not superseded it either.
+      const isSuperseded = previous !== undefined && this.read("ca.superseded")?.trim() === keyIdOf(previous.cert);
+      const hasEnded = isSuperseded && crossCert === null && !isTrusted(previous.cert);
+      return hasEnded ? { cert, key: own.key, unknownTo, ended: replaced } : null;
+    }
+    if (replaced.includes(keyIdOf(own.cert))) return null;
+    const isRotating = crossCert !== null && cryptography.isKeyOf(own.key, crossCert, this.path("cross.crt"));
+    const old = isRotating
+      ? trusted.find((one) => one !== own.cert && cryptography.hasSigned(one, crossCert))
+      : undefined;
+    const overlap = isRotating && old !== undefined ? { previous: { cert: old, crossCert } } : {};
+    if (old !== undefined && keyIdOf(old) === keyIdOf(cert)) return { ...own, unknownTo, ended: replaced, ...overlap };
+    const hasEnded = !isTrusted(cert) && this.history().includes(fingerprintOf(cert));
+    return hasEnded ? { ...own, unknownTo, ended: [keyIdOf(cert), ...replaced], ...overlap } : null;
   }
 
   /**

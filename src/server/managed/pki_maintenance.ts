@@ -33,6 +33,7 @@ import type { WatchedFiles } from "../../net/tls/watched_files.ts";
 import type { CaFiles } from "../../service/access/ca_trust.ts";
 import { adoptionChanges, isOldCaSuperseded, isAdoptionHeld } from "../../service/join/ca_adoption.ts";
 import { finishRotation } from "../../service/join/ca_rotation.ts";
+import { storeLostRotation } from "../../service/join/lost_rotation.ts";
 import type { Call } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { rotationLine } from "../../lib/messages/rotation_advice.ts";
@@ -197,10 +198,16 @@ export class PkiMaintenance {
     };
   }
 
-  /** Follows the newest record of the CA, and then records that. Returns the revision of the record. */
+  /** Follows the newest record of the CA, and then records that. Returns the revision that the files now follow. */
   private async adopt(call: Call, tls: RunningTls): Promise<number | undefined> {
     const { context } = call;
     const records = await newestRecords(call); // a node that replays its log must not return to an old CA
+    const newer = this.pki.newerAuthority(requireAuthority(records));
+    if (newer !== null) {
+      await storeLostRotation(call, records, newer);
+      this.logger.log("warn", "the log had lost a rotation of the CA, which this node has stored again");
+      return undefined;
+    }
     const revision = records.get(caRecord)?.revision;
     const isSuperseded = isOldCaSuperseded(context);
     const changes = adoptionChanges(context.node, isSuperseded);

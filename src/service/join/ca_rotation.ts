@@ -9,7 +9,7 @@ import { operation } from "../operation.ts";
 import { catchUp, afterChange, awaitApplied, type Call } from "../call.ts";
 import type { Json } from "../../api/types.ts";
 import { changeRecords } from "../cluster/records.ts";
-import { allRecords, featureLevels, type RecordChange } from "../../wire/mod.ts";
+import { allRecords, featureLevels } from "../../wire/mod.ts";
 import {
   rotationChange,
   type Rotation,
@@ -17,12 +17,10 @@ import {
   rotationIn,
   hasDeadlinePassed,
   requireAuthority,
-  adoptedRecordPrefix,
   type Authority,
   authorityIn,
-  tokenRecordPrefix,
-  caRecord,
   replacedKeyIds,
+  replacementOf,
   type Records,
 } from "./join_records.ts";
 import { isInheritedCa } from "./inherited_ca.ts";
@@ -248,13 +246,4 @@ async function successorOf(current: Authority, { node, platform }: ServiceContex
     ...(current.endedFingerprint !== undefined && { endedFingerprint: current.endedFingerprint }),
     previous: { cert: current.cert, crossCert: await cryptography.signAuthority(current, next.cert) },
   };
-}
-
-/** Stores `next`. Join tokens end with both entries, because a forger could create one before the guard takes effect. */
-function replacementOf(records: Records, next: Authority): readonly RecordChange[] {
-  const obsolete = [...records.list(tokenRecordPrefix), ...records.list(adoptedRecordPrefix)];
-  return [
-    { name: caRecord, value: JSON.stringify(next), ifRevision: records.get(caRecord)?.revision ?? 0 },
-    ...obsolete.map(({ name }) => ({ name, value: null })),
-  ];
 }

@@ -86,6 +86,15 @@ export function rotationChange(records: Records, rotation: Rotation | null): Rec
   return { name: rotationRecord, value, ifRevision: records.get(rotationRecord)?.revision ?? 0 };
 }
 
+/** Stores `next`. Join tokens end with both entries, because a forger could create one before the guard takes effect. */
+export function replacementOf(records: Records, next: Authority): readonly RecordChange[] {
+  const obsolete = [...records.list(tokenRecordPrefix), ...records.list(adoptedRecordPrefix)];
+  return [
+    { name: caRecord, value: JSON.stringify(next), ifRevision: records.get(caRecord)?.revision ?? 0 },
+    ...obsolete.map(({ name }) => ({ name, value: null })),
+  ];
+}
+
 /** The cluster's CA; null if the cluster was not created with `--init`. */
 export function authorityIn(records: Records): Authority | null {
   const record = records.get(caRecord);
