@@ -20,6 +20,7 @@ import {
   type OfflineSegments,
 } from "../storage/mod.ts";
 import { revokeLostHosts } from "./lost_hosts.ts";
+import { rejectLiveQuorum } from "./live_quorum.ts";
 import { endSavedRotation, keepLostRotation, markCaInherited } from "./restored_ca.ts";
 import { PkiDirectory } from "../server/managed/pki_directory.ts";
 import { assert } from "../lib/assert.ts";
@@ -78,6 +79,7 @@ export async function recoverDirectory(
     const self = addressOf(survivor, directory, request);
     const beginsEpoch = survivor.replica !== null || request.keepsRevisions !== true;
     if (beginsEpoch) requireClock(Date.now());
+    await rejectLiveQuorum(survivor, directory, data);
     if (survivor.replica === null) keepLostRotation(survivor.store, new PkiDirectory(directory));
     await request.confirm(survivor, spaces);
 

@@ -168,7 +168,7 @@ extendedTest(
     await a.admin.removeSpace("solo", { force: true });
     await joining;
     expect((await a.admin.space("trio")).voters).toEqual([1, 2, 4]);
-    await a.kill();
+    await Promise.all([a.kill(), b.kill(), c.kill()]);
     expect(await a.ok("proa node recover --yes")).toMatch(/: proa node start --existing --data \S+$/);
   }),
 );

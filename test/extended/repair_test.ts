@@ -38,6 +38,7 @@ test(
     ] as const) {
       flipAfter("raft.db", '"node_id":');
       await c.ok(`rm data/pki/README && : > data/joining.json && sed -i 's/[A:]/!/' data/pki/${file}`);
+      if (command !== repair) await b.kill(); // a recovery refuses beside a quorum
       await a.ok(command);
       await c.start("proa node start --existing --data data", "node 3 serving");
       await c.ok(`proa wait ready -e ${c.service}`);

@@ -98,12 +98,12 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "every layer has files",
   },
   {
-    from: /^src\/recovery\/(startup_files|replica_directory|repair|local_repair|accept_loss|waiting_logs|recover|restored_ca)\.ts$/,
+    from: /^src\/recovery\/(startup_files|replica_directory|repair|local_repair|accept_loss|waiting_logs|recover|restored_ca|live_quorum)\.ts$/,
     to: /^src\/(server\/|net\/tls\/|runtime\/current\.ts$)/,
     because: "a node must be able to start in the directory",
   },
   {
-    from: /^src\/recovery\/(restored_ca|fencing|local_repair|directory_source|foreign_backup)\.ts$/,
+    from: /^src\/recovery\/(restored_ca|fencing|local_repair|directory_source|foreign_backup|live_quorum)\.ts$/,
     to: /^src\/service\/(join\/(join_records|inherited_ca)|cluster\/lineage)\.ts$/,
     because: "the records of the CA and the lineage",
   },

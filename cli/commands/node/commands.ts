@@ -151,6 +151,7 @@ const recover = command({
   summary: "Recover from permanent quorum loss as a new single-node cluster",
   description:
     "Reads the newest snapshot and the log of a stopped node, reports what may be lost, and asks for confirmation. " +
+    "Refuses while a quorum of the old cluster responds, unless the directory is a copy of a running node. " +
     "The new cluster gets a new id, so nodes of the old cluster cannot join it. The old files are kept under " +
     "the printed name. If the log is corrupt, the corruption is reported and everything before it is recovered. " +
     "Without a terminal, or with --json, --yes is required; otherwise the command changes nothing and exits with " +
