@@ -91,8 +91,9 @@ export async function recoverDirectory(
     const membership = newMembership({ voters: [nodeId], servers: [self] });
     if (replica === null) {
       store.raiseLevel(featureLevels.epochs);
-      markLostRenewals(store);
+      // First, because a survivor knows which clients have renewed. Only a backup must assume that all of them have.
       endSavedRotation(store);
+      markLostRenewals(store);
       if (hadOtherMembers(survivor)) markCaInherited(store);
       revokeLostHosts(store, { id: nodeId, clusterId: survivor.identity.clusterId }, clusterId, Date.now());
       inheritLineage(store, survivor.identity.clusterId);

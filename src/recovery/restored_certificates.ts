@@ -2,7 +2,10 @@
 import { restoreMark } from "../service/access/lost_renewals.ts";
 import type { Store } from "../store/mod.ts";
 
-/** Notes that clients may have later certificates than `store` knows. Call it before a saved rotation is ended. Returns whether it did. */
+/**
+ * Notes that clients may have later certificates than `store` knows.
+ * During a rotation, this includes certificates of the new CA. Returns whether it did.
+ */
 export function markLostRenewals(store: Store): boolean {
   const mark = restoreMark(store.records, (store.times.newestSecond ?? 0) * 1000);
   if (mark === null || typeof store.records.after([mark]) === "string") return false;

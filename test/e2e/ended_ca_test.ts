@@ -334,3 +334,20 @@ test(
     }
   }),
 );
+
+test(
+  "a recovery names the clients that the end of its rotation locks out, and they hold up no later rotation",
+  withEmbeddedHosts(async (a) => {
+    await a.init();
+    await a.admin.addUser({ name: "ci", password: null });
+    await a.ok("proa context export ci.json --for ci");
+    await a.rotate(hourMs);
+    await a.kill();
+    await a.fails("proa node recover", 2, "these clients need a new context: ci (");
+    await a.ok("proa node recover --yes");
+    await a.embed("--existing");
+    expect(await a.ok("proa cert ls")).not.toContain(" ci ");
+    const { fingerprint } = await a.admin.ca();
+    expect((await a.admin.rotateCa({ replace: fingerprint })).held_by).toEqual([]);
+  }),
+);

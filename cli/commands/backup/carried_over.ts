@@ -7,7 +7,11 @@ import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspe
 import { scheduleIn } from "../../../src/service/backup/schedule.ts";
 import { authorityIn } from "../../../src/service/join/join_records.ts";
 import type { Store } from "../../../src/store/mod.ts";
-import { rotationLine } from "../../../src/lib/messages/rotation_advice.ts";
+import { newestSerialOf } from "../../../src/service/access/certificate_json.ts";
+import { holdersOf } from "../../../src/service/join/ca_holders.ts";
+import { x509Cryptography } from "../../../src/service/join/cryptography.ts";
+import { listText } from "../../../src/lib/messages/phrases.ts";
+import { namedHoldersMax, rotationLine } from "../../../src/lib/messages/rotation_advice.ts";
 import { forCluster } from "../../../src/lib/messages/connected_command.ts";
 
 interface TrustedCa {
@@ -40,6 +44,26 @@ export function noteCarriedOver(store: Store, clusterId: string, output: Context
         `Certificates work again if a later revocation, removal of a user or rotation has ended them. ` +
         `Once the cluster runs, first repeat those revocations and removals, because a rotation renews every valid certificate. Then replace the CA with ${rotationLine(clusterId)}\n`,
     );
+}
+
+/** What the end of a rotation in progress means for the clients. Empty if there is no rotation. */
+export function endedRotationLines({ records, rules }: Store): readonly string[] {
+  const previous = authorityIn(records)?.previous;
+  if (previous === undefined) return [];
+  const platform = { cryptography: x509Cryptography, wallTime: () => Date.now() };
+  const holders = holdersOf(
+    { node: { records }, access: { rules }, platform },
+    x509Cryptography.keyIdOf(previous.cert),
+  );
+  const named = holders
+    .slice(0, namedHoldersMax)
+    .map(
+      ({ certificate, machine }) =>
+        `${certificate.name ?? ""}${machine === null ? "" : ` on ${machine}`} (${newestSerialOf(certificate)})`,
+    );
+  const more = holders.length - named.length;
+  const clients = listText([...named, ...(more > 0 ? [`${more} more`] : []), "any unlisted client without the new CA"]);
+  return [`the rotation of the CA ends now, so these clients need a new context: ${clients}`];
 }
 
 function trustedCa({ records }: Store): TrustedCa | null {

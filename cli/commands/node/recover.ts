@@ -6,7 +6,7 @@ import type { Context } from "../../context.ts";
 import { requireConfirmation, canAsk } from "../../input/confirmation.ts";
 import { err, stdoutIsTerminal } from "../../output/output.ts";
 import { commitStatusFields, commitStatusText } from "../../../src/recovery/commit_status.ts";
-import { carriedOverFields, noteCarriedOver } from "../backup/carried_over.ts";
+import { carriedOverFields, endedRotationLines, noteCarriedOver } from "../backup/carried_over.ts";
 import { type SpaceSurvivor, type Survivor, isIntact } from "../../../src/recovery/survivor.ts";
 import { readStartRecord } from "../../../src/server/start_record.ts";
 import { hintText, proa, ProaError, unlessFailed } from "../../../src/lib/errors.ts";
@@ -124,6 +124,7 @@ function riskText(survivor: Survivor, spaces: readonly SpaceSurvivor[]): string 
     commitStatusText(survivor),
     ...spacesText(survivor, spaces),
     ...(leftOut.length === 0 ? [] : [`corrupt, and left out: ${leftOut.join("; ")}`]),
+    ...endedRotationLines(survivor.store),
     "may be lost: writes that were acknowledged and never reached this node",
     "safe only if the quorum is permanently lost: stop all other nodes of the old cluster, and do not start them " +
       "again",

@@ -1,7 +1,7 @@
 /** Finds the listed clients that the end of a CA would lock out. A client that is not listed is unknown to the cluster. */
 import { hasAccess, type MachineState } from "../access/certificate_machines.ts";
 import { issuedIn, lastExpiryOf, revocationOf, type StoredCertificate } from "../access/certificate_records.ts";
-import { ownCasOf } from "../access/own_cas.ts";
+import { type CaContext, ownCasOf } from "../access/own_cas.ts";
 import type { ServiceContext } from "../context.ts";
 import type { Records } from "./join_records.ts";
 
@@ -17,7 +17,10 @@ export interface Holder {
 const unrevokedCache = new WeakMap<Records, readonly StoredCertificate[]>();
 
 /** The holders of the CA with the key id `ca`, in the order of their records. */
-export function holdersOf(context: ServiceContext, ca: string): readonly Holder[] {
+export function holdersOf(
+  context: CaContext & { readonly access: Pick<ServiceContext["access"], "rules"> },
+  ca: string,
+): readonly Holder[] {
   const { node, access, platform } = context;
   const { rules } = access;
   const state = { cas: ownCasOf(context).map(({ keyId }) => keyId), now: platform.wallTime() };
