@@ -1,12 +1,13 @@
 /** Queries the status of every node of a cluster concurrently. */
-import { clusterView, contactMsMax, recoveryFailureOf, type Survey } from "../../src/api/cluster_view.ts";
+import { noEndpointError } from "../../src/client/call_errors.ts";
+import { attemptsOf, clusterView, contactMsMax, recoveryFailureOf, type Survey } from "../../src/api/cluster_view.ts";
 import { sleep } from "../../src/lib/async/sleep.ts";
 import { attemptOf, type EndpointFailure, failureOfError } from "../../src/api/endpoints.ts";
 import type { HttpClient, IsEnough } from "../../src/client/http/client.ts";
 import { isNodeReport, parseNodeReport, type NodeReport } from "../../src/api/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
 import { isSameCluster } from "../../src/lib/messages/connected_command.ts";
-import type { ProaError } from "../../src/lib/errors.ts";
+import { ProaError } from "../../src/lib/errors.ts";
 import type { Exchange } from "../../src/client/http/exchange.ts";
 import { otherCluster } from "../../src/client/cluster_choice.ts";
 import { requestOf } from "../../src/api/build_request.ts";
@@ -23,7 +24,7 @@ export interface LocatedSurvey extends Survey {
 
 /**
  * The reports of the nodes at `endpoints` and of all other nodes that they list, one per node. Throws UNAUTHORIZED or
- * FORBIDDEN if no node admits this user.
+ * FORBIDDEN if no member admits this user.
  */
 export async function survey(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
   const first = await withRelayed(client, await surveyDirectly(client, endpoints));
@@ -31,6 +32,14 @@ export async function survey(client: HttpClient, endpoints: readonly string[]): 
   if (!isDoubtful || client.remainingMs() < contactMsMax + 2 * statusTimeoutMs) return first;
   await sleep(contactMsMax); // the leader has also heard recently from a node that has just crashed
   return withRelayed(client, await surveyDirectly(client, endpoints));
+}
+
+/** The error of a survey without a report. A node that has responded with an error runs, and that error is the cause. */
+export function noReportError(action: string, silent: Survey["silent"]): ProaError {
+  const attempts = attemptsOf(silent);
+  const [error] = silent.flatMap(({ statusError }) => statusError ?? []);
+  if (error === undefined) return noEndpointError(action, attempts);
+  return new ProaError("UNREACHABLE", { action, problem: "no node gives its status" }, { hint: error.hint, attempts });
 }
 
 /**
@@ -66,8 +75,6 @@ export async function surveyDirectly(client: HttpClient, endpoints: readonly str
   });
   const replies = withoutOtherClusters(client, configured);
   const known = replies.flatMap(({ report }) => report ?? []);
-  const [denial] = replies.flatMap((reply) => reply.denial ?? []);
-  if (known.length === 0 && denial !== undefined) throw denial;
   const isForeign = ({ report }: Reply): boolean =>
     report !== null && !known.every((own) => isSameCluster(own, report));
   const learned = [...early, ...(await queryAll(client, unqueriedMembers(known, queried)))];
@@ -75,6 +82,9 @@ export async function surveyDirectly(client: HttpClient, endpoints: readonly str
     ...replies,
     ...learned.map((reply) => (isForeign(reply) ? { ...reply, ...otherCluster, report: null } : reply)),
   ];
+  // A removed node cannot speak for the members that deny this client.
+  const [denial] = all.flatMap((reply) => reply.denial ?? []);
+  if (denial !== undefined && all.every(({ report }) => report === null || report.removed)) throw denial;
   const reports = new Map<string, NodeReport>();
   const endpointOf = new Map<NodeReport, string>();
   for (const { endpoint, report } of all) {
@@ -149,7 +159,9 @@ function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string
     };
   }
   const { status, body } = result.response;
-  const denial = status === 401 || status === 403 ? parseServerError(body, status) : null;
+  const statusError = status === 200 ? null : parseServerError(body, status);
+  const denial = status === 401 || status === 403 ? statusError : null;
   const cause = denial === null ? "rejected" : failureOfError(denial).cause;
-  return { endpoint, report: parseNodeReport(body), cause, reason: `HTTP ${status}`, denial };
+  const reason = statusError?.message ?? `HTTP ${status}`;
+  return { endpoint, report: parseNodeReport(body), cause, reason, statusError, denial };
 }

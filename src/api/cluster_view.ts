@@ -263,7 +263,8 @@ export function problemOf(node: NodeRow, silent: Survey["silent"]): string | nul
   if (state !== "unreachable" && state !== "replicating") return null;
   const recovered = recoveredText(node, silent);
   if (recovered !== null) return `node ${id} ${recovered}; stop the old nodes, or the two clusters diverge`;
-  const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
+  const { reason, statusError } = silent.find(({ endpoint }) => endpoint === service) ?? {};
+  if (statusError) return `node ${id} runs at ${service}, but does not give its status: ${statusError.message}`;
   const contact = state === "replicating" ? "; it still responds to the leader" : "";
   return `node ${id} does not respond at ${service}${reason === undefined ? "" : `: ${reason}`}${contact}`;
 }

@@ -114,6 +114,8 @@ export interface EndpointFailure {
   readonly isTimeout?: boolean | undefined;
   /** The error that explains the failure, if the node or its certificate gave one. */
   readonly rejection?: ProaError | undefined;
+  /** The error with which a node has responded to a request for its status. */
+  readonly statusError?: ProaError | null;
   /** The endpoint has a node of a new cluster, which was recovered from the client's cluster. */
   readonly isRecovered?: boolean;
   /** A retry would fail in the same way. */

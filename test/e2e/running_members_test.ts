@@ -37,3 +37,35 @@ test(
     await b.ok("proa node recover --data data --yes");
   }),
 );
+
+test(
+  "the status and the doctor pass on why a node does not give its status",
+  withEmbeddedHosts(async (a, b) => {
+    await a.init();
+    await b.join(a);
+    await a.ok("proa context export old.json");
+    await a.rotate(3_600_000);
+    await b.kill();
+    await a.restart();
+    for (const command of ["cluster status", "doctor"]) {
+      const { stdout, stderr } = await a.run(`PROA_CONNECTION="$(cat old.json)" proa ${command}`);
+      expect(stdout + stderr).toMatch(/no node gives its status.* CA/);
+    }
+  }),
+);
+
+test(
+  "a repair names the CA that keeps it from the members, and a removed host is told of its removal",
+  withEmbeddedHosts(async (a, b, c) => {
+    await a.init();
+    await b.join(a, "--learner");
+    await b.kill();
+    await b.ok(`cp -a ${data} copy`);
+    await b.restart();
+    await a.rotate();
+    await c.fails(`proa node repair --data ${b.home}/copy`, 3, "copy pki/ca.crt and pki/ca.key from a member");
+    await a.ok("proa cluster remove 2");
+    await b.logs("has left the cluster");
+    await b.fails("proa cluster status", 8, "removal of node 2");
+  }),
+);

@@ -139,7 +139,7 @@ async function repairOutcome({ directory, endpoint }, surveys): Promise<string> 
   const outcome = await repairDirectory({
     ...{ runtime, directory, timeoutMs: 30_000 },
     clientFor: (space) => new HttpClient({ endpoints: [endpoint], space, deadline: performance.now() + 30_000 }),
-    survey: async () => (surveys.length > 1 ? surveys.shift() : surveys[0]),
+    survey: async () => ({ reports: surveys.length > 1 ? surveys.shift() : surveys[0], silent: [] }),
     stopNode: async () => void (state = "stopped"),
   }).then(() => "repaired", String);
   return `${state}: ${outcome}`;

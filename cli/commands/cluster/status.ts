@@ -1,16 +1,16 @@
 /** `proa cluster status`. */
 import { clientOf } from "../../client/client.ts";
-import { assessHealth, attemptsOf, verdictText } from "../../../src/api/cluster_view.ts";
+import { assessHealth, verdictText } from "../../../src/api/cluster_view.ts";
 import type { ClusterView, Health, NodeRow, Survey } from "../../../src/api/cluster_view.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { jsonLine, out, stdoutIsTerminal, type Output, type Style } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { survey } from "../../client/survey.ts";
+import { noReportError, survey } from "../../client/survey.ts";
 import { numberOrDash, rightAligned, table } from "../../output/table.ts";
 import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/async/sleep.ts";
-import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
+import { isShortTimeout } from "../../../src/client/call_errors.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { byCause, inactiveSettingsOf, inactiveText } from "../../../src/api/status_notes.ts";
 import { cachedScrubsText, lastScrubsText } from "../../../src/api/scrub_text.ts";
@@ -149,5 +149,5 @@ function humanize(name: string): string {
 }
 
 function unreachableError({ silent }: Survey, check: boolean): ProaError {
-  return noEndpointError("reach the cluster", attemptsOf(silent)).with(check ? { code: "CHECK_FAILED" } : {});
+  return noReportError("reach the cluster", silent).with(check ? { code: "CHECK_FAILED" } : {});
 }

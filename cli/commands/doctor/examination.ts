@@ -2,14 +2,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { adminOf } from "../../client/admin.ts";
 import { clientOf } from "../../client/client.ts";
-import { attemptsOf, leaderOf, type Survey } from "../../../src/api/cluster_view.ts";
+import { leaderOf, type Survey } from "../../../src/api/cluster_view.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { withPortDiagnosis } from "../../client/replicate_ports.ts";
-import { type LocatedSurvey, survey } from "../../client/survey.ts";
+import { type LocatedSurvey, noReportError, survey } from "../../client/survey.ts";
 import { stoppedNodeHint } from "../../client/stopped_node.ts";
 import type { Context } from "../../context.ts";
 import type { RouteInput } from "../../../src/api/types.ts";
-import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
+import { isShortTimeout } from "../../../src/client/call_errors.ts";
 import { collect, reportTimeoutMs } from "../../../src/doctor/collect.ts";
 import { machineId } from "../../../src/runtime/host_statistics.ts";
 import { isReplica } from "../../../src/api/node_status.ts";
@@ -107,7 +107,7 @@ async function rejectWrongConnection({ silent }: Survey, { globals, authenticati
   );
   const rejection = rejections.find((found) => found !== null);
   if (rejection !== undefined) throw rejection;
-  const error = noEndpointError("reach the cluster", attemptsOf(silent));
+  const error = noReportError("reach the cluster", silent);
   const explained = await withPortDiagnosis(error, authentication);
   if (explained !== error) throw explained;
   if (isShortTimeout(globals.timeoutMs) && silent.some(({ cause }) => cause === "timeout"))

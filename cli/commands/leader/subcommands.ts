@@ -6,10 +6,9 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { assessHealth, attemptsOf, clusterView, roleLines, type Survey } from "../../../src/api/cluster_view.ts";
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { survey } from "../../client/survey.ts";
+import { noReportError, survey } from "../../client/survey.ts";
 import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/async/sleep.ts";
-import { noEndpointError } from "../../../src/client/call_errors.ts";
 import { attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
 
 export async function show({ check, node }: RequestOf<"leader show">, context: Context): Promise<void> {
@@ -33,8 +32,8 @@ export async function show({ check, node }: RequestOf<"leader show">, context: C
       () => `leader ${leader}   term ${term}   ${service ?? "–"}\n`,
     );
   }
+  if (reports.length === 0) throw noReportError("show the leader", silent);
   const attempts = attemptsOf(silent);
-  if (reports.length === 0) throw noEndpointError("show the leader", attempts);
   throw new ProaError("NO_LEADER", "Cannot show the leader: no node knows one", {
     hint: ["wait for it: ", proa`wait leader`],
     attempts,

@@ -98,7 +98,10 @@ function questionsTo({ connect, id }: LossCommand): Pick<LossRequest, "survey" |
       ({ cause = "", rejection, endpoint }) =>
         (causes.includes(cause) || rejection !== undefined) && !isCovered(endpoint),
     );
-    if (refusal !== undefined) throw new ProaError("PRECONDITION_FAILED", `${refusal.endpoint}: ${refusal.reason}`);
+    if (refusal !== undefined) {
+      const code = refusal.cause === "denied" ? "UNAUTHORIZED" : "PRECONDITION_FAILED";
+      throw new ProaError(code, `${refusal.endpoint}: ${refusal.reason}`);
+    }
     return [...reports.filter(({ node_id }) => node_id !== id), ...own];
   };
   return {
@@ -114,10 +117,14 @@ function questionsTo({ connect, id }: LossCommand): Pick<LossRequest, "survey" |
 function throwRefusal(error: unknown): never {
   if (!(error instanceof ProaError)) throw error;
   const reason = `a member runs and may have the writes, but does not give its status (${error.message})`;
+  const isDenied = error.code === "UNAUTHORIZED" || error.code === "FORBIDDEN";
+  const first = isDenied
+    ? "Repeat the command with credentials that the member accepts, such as --user root. Or stop"
+    : "Stop";
   throw new ProaError("PRECONDITION_FAILED", `Cannot accept the loss: ${reason}`, {
     cause: error,
     hint:
-      "nothing was changed. Repeat the command with credentials that the member accepts, such as --user root. Or stop the " +
+      `nothing was changed. ${first} the ` +
       "member, repeat the command, and start the member before this node: running nodes compare their logs themselves",
   });
 }

@@ -69,7 +69,6 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
     runtime,
     directory,
     ...peers,
-    survey: async (space) => (await peers.survey(space)).reports,
     async stopNode() {
       await confirmAtTerminal(flags, output, () => {
         const running = findNode(runtime, directory);

@@ -128,5 +128,11 @@ async function ownCredentials(
   } as const;
   const cas = stored === null ? [authority.cert] : pki.trusted();
   const material = { ...trustOnly(cas.join("")), ...(await issueCertificate(authority, request)) };
-  return { security: { materialFor: () => material, explain: () => Promise.resolve(null) }, isRoot: true };
+  const explain: Security["explain"] = async (endpoint, timeoutMs) =>
+    (await import("../../../src/net/tls/explain.ts")).explainFailure(
+      endpoint,
+      { material, paths: pki.pathsOf("root") },
+      timeoutMs,
+    );
+  return { security: { materialFor: () => material, explain }, isRoot: true };
 }

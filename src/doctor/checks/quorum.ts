@@ -151,7 +151,8 @@ function reasonOf(examination: Examination, node: NodeRow): string {
   if (state === "cut_off") return "responds to clients but not to the leader";
   const recovered = recoveredText(node, silent);
   if (recovered !== null) return recovered;
-  const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
+  const { reason, statusError } = silent.find(({ endpoint }) => endpoint === service) ?? {};
+  if (statusError) return `runs at ${service}, but does not give its status (${statusError.message})`;
   return `does not respond at ${service}${reason === undefined ? "" : ` (${reason})`}`;
 }
 
@@ -210,14 +211,16 @@ function isUnresponsive({ silent }: Examination, { service }: NodeRow): boolean 
 }
 
 function noResponseFinding(examination: Examination): Finding {
-  const reasons = examination.silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`).join("; ");
-  const message = `no node responds (${reasons})`;
+  const { silent } = examination;
+  const reasons = silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`).join("; ");
+  const down = silent.filter(({ statusError }) => !statusError);
+  const message = `${down.length === silent.length ? "no node responds" : "no node gives its status"} (${reasons})`;
   return {
     ...common,
     severity: "critical",
     nodes: [],
     message,
-    command: fixForSilent(examination, examination.silent),
+    command: fixForSilent(examination, down),
   };
 }
 
