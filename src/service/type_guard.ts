@@ -1,6 +1,7 @@
 /**
  * Refuses a put by hand that contradicts what an apply has recorded (src/lib/documents/misfits.ts). The leader checks a write
- * before it proposes it, so every protocol and every client gets an ordinary error.
+ * before it proposes it, so every protocol and every client gets an ordinary error. It also refuses a deployment that would
+ * leave those records outdated (unrecorded_deployments.ts).
  *
  * The verdict is the one that the write would get in the log. The leader sees only the applied state, so a write waits for the
  * earlier writes that could change its verdict, and for the entries of earlier leaders. No other write waits.
@@ -42,6 +43,7 @@ import { anonymousCaller } from "./access/caller.ts";
 import { emptyQuery } from "./access/freshness.ts";
 import { spaceOf } from "./group.ts";
 import type { ServiceRequest } from "./request.ts";
+import { unrecordedError, unrecordedKeyIn } from "./unrecorded_deployments.ts";
 
 /** What the proposal of one write needs. */
 export interface TypedWrite {
@@ -88,8 +90,12 @@ export class TypeGuard {
     const index = node.typesOf(group);
     if (index === null) return null;
     const contested = index.isEmpty ? null : contestedKeys(body, index, this.inFlight);
-    const isSuspect = contested !== null || this.dependsOnUnapplied(request, index);
-    const records = areSingleKeyCommands(body) ? null : recordsSetBy(body, !index.isEmpty || this.inFlight.size > 0);
+    const isSimple = areSingleKeyCommands(body);
+    const isSuspect =
+      contested !== null ||
+      this.dependsOnUnapplied(request, index) ||
+      (!isSimple && this.mayOutdateRecords(request, index));
+    const records = isSimple ? null : recordsSetBy(body, !index.isEmpty || this.inFlight.size > 0);
     let types = records?.types ?? null;
     if (!isSuspect && types === null) return null;
     const check = isSuspect ? this.checkOf(request) : null;
@@ -124,13 +130,21 @@ export class TypeGuard {
     return findIn(body, index, find) !== null;
   }
 
+  /** Whether the request is a deployment without records, of a key that is deployed or may be by an unapplied write. */
+  private mayOutdateRecords({ group, body }: ServiceRequest, index: TypeIndex): boolean {
+    const isUnsettled =
+      !this.node.hasAppliedEarlierTerms(group) ||
+      this.inFlight.values().some((one) => one.group === group && one.changesRecords);
+    if (isUnsettled) return unrecordedKeyIn(body, index, () => true) !== null;
+    return !index.isEmpty && unrecordedKeyIn(body, index) !== null;
+  }
+
   private checkOf(request: ServiceRequest): WriteCheck {
     const { node } = this;
     const { group } = request;
     const errorIn = (commands: Uint8Array): ProaError | null => {
       const index = node.typesOf(group);
-      const refusal = index && refusalIn(commands, index);
-      return refusal && this.errorOf(request, refusal);
+      return index && this.errorIn(commands, request, index);
     };
     return function* (commands, backlogBytes) {
       if (!node.hasAppliedEarlierTerms(group) || backlogBytes > 0) {
@@ -151,9 +165,16 @@ export class TypeGuard {
     const { group, body } = request;
     node.read(group, { queries: emptyQuery, count: 1, consistency: "linearizable" }, ({ kind }) => {
       const index = kind === "answered" ? node.typesOf(group) : null;
-      const holds = index !== null && refusalIn(body, index) !== null;
+      const holds = index !== null && this.errorIn(body, request, index) !== null;
       done(holds ? refusal : { kind: "notApplied", reason: "noLeader", leader: null });
     });
+  }
+
+  private errorIn(commands: Uint8Array, request: ServiceRequest, index: TypeIndex): ProaError | null {
+    const unrecorded = unrecordedKeyIn(commands, index);
+    if (unrecorded !== null) return unrecordedError(unrecorded);
+    const refusal = refusalIn(commands, index);
+    return refusal && this.errorOf(request, refusal);
   }
 
   /** Only a user who may read a key learns its type or its name. */

@@ -1,6 +1,10 @@
 /** A put by hand must have the type that an apply has recorded, over every protocol except etcd's. */
 import { expect, test } from "bun:test";
+import { asDeployment } from "../../src/client/annotations.ts";
+import { applyKeys } from "../../src/client/apply/apply.ts";
 import { type Client, connect } from "../../src/connect.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
+import { keyBytes } from "../../src/wire/mod.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { basic, enableUsers, passwords, send } from "./users.ts";
@@ -220,4 +224,49 @@ test("a user who may write a key but not read it does not learn its type", () =>
       "Cannot put app/workers: the value does not have the type that an apply has recorded",
     );
     expect(await messageFor(basic("reader"))).not.toContain("type");
+  }));
+
+/** What an apply or an undo of 0.7.0 sends. */
+function deployWithoutRecords(client: Client, step, options = {}) {
+  return client.txn({ then: [step] }, { ...options, [asDeployment]: true });
+}
+
+test("a deployment without records is refused once a newer client has deployed the prefix, except as a retry", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, leader }) => {
+    const requestId = `${leader.node.view(0).appliedIndex}-old`;
+    const first = () => deployWithoutRecords(client, { put: "app/name", value: "old" }, { requestId });
+    const { revision } = await first();
+    await client.apply("app/", { name: "x", workers: 4 });
+    for (const step of [{ put: "app/workers", value: "2.10" }, { put: "app/new", value: "1" }, { delete: "app/name" }])
+      expect(await rejection(deployWithoutRecords(client, step))).toMatchObject({
+        ...refusal,
+        hint: expect.stringContaining("upgrade this command or library"),
+      });
+    expect((await first()).revision).toBe(revision);
+    await deployWithoutRecords(client, { put: "web/name", value: "old" });
+    await client.admin.changeSettings({ history_deployments: 0 });
+    expect(await outcomeOf(deployWithoutRecords(client, { delete: "app/workers" }))).toBe("wrong_type");
+  }));
+
+test("a proposed first deployment refuses a deployment without records", () =>
+  inVirtualTime({ writeMs: 20 }, async ({ client, leader, world }) => {
+    using other = connect({ endpoints: [leader.endpoint] });
+    await other.revision();
+    const lastIndex = (): number => leader.node.inspect(0).log.lastIndex;
+    const [before, applied] = [lastIndex(), client.apply("app/", { name: "x" })];
+    while (lastIndex() === before) await world.sleep(0.5);
+    expect(await outcomeOf(deployWithoutRecords(other, { put: "app/name", value: "old" }))).toBe("wrong_type");
+    await applied;
+  }));
+
+test("an apply and an undo that change no type and record no deployment are accepted", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    await client.apply("app/", { name: "x" });
+    const applied = await client.apply("app/", { name: "x", more: "y" });
+    await applied.undo({ atomic: false, asDeployment: true });
+    expect(await textOf(client, "app/more")).toBeUndefined();
+    const put = { key: keyBytes("app/name"), value: keyBytes("z"), ifRevision: null };
+    const request = { prefix: keyBytes("app/"), puts: [put], ifRevision: null, dryRun: false, requestId: null };
+    await applyKeys({ store: client, clock: systemPlatform.clock }, { ...request, noDeployment: true }, {});
+    expect(await textOf(client, "app/name")).toBe("z");
   }));

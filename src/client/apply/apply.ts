@@ -211,7 +211,7 @@ function additionsOf(request: ApplyRequest, state: PrefixState, scope: RecordSco
   const { plan, undeployed } = state;
   const sparesHotfixes = noAdopt || awaitsCheck;
   const adoptable = sparesHotfixes ? [] : undeployed;
-  if (scope === "none") return { adoptable, carriers: [], records: [], deployment: null };
+  if (scope === "none") return { adoptable, carriers: [], records: null, deployment: null };
   const written = [...plan.changes, ...adoptable];
   const writtenKeys = new Set(scope === "all" ? [] : written.map(({ key }) => keyText(key)));
   const records = plan.records.filter(

@@ -51,7 +51,8 @@ export interface Additions {
   readonly adoptable: readonly PlannedKey[];
   /** Unchanged keys that it writes for the sake of the records, as far as they fit. The first always fits if nothing else is written. */
   readonly carriers: readonly PlannedKey[];
-  readonly records: readonly PlannedRecord[];
+  /** Null below the feature level of records. */
+  readonly records: readonly PlannedRecord[] | null;
   readonly deployment: DeploymentOperation | null;
 }
 
@@ -104,7 +105,8 @@ export function transactionOf({ revision, ranges, keys, changes }: Plan, additio
   }
   if (compare.length + changes.length > partsMax)
     throw tooLargeError("keys with a lease divide the prefix into too many parts");
-  const records = additions.records.filter(({ isRequired }) => isRequired);
+  const wantedRecords = additions.records ?? [];
+  const records = wantedRecords.filter(({ isRequired }) => isRequired);
   let recordBytes = records.reduce(
     (sum, one) => sum + recordBytesOf(one),
     overheadBytes + (deployment?.prefix.length ?? 0),
@@ -126,7 +128,7 @@ export function transactionOf({ revision, ranges, keys, changes }: Plan, additio
     rewritten.add(key);
   }
   let unrecordedCount = 0;
-  for (const record of additions.records) {
+  for (const record of wantedRecords) {
     if (record.isRequired) continue;
     const size = recordBytesOf(record);
     if (records.length < typeChangesMax && (recordBytes + size <= recordBytesMax || hasRoomFor(0, size))) {
@@ -141,7 +143,8 @@ export function transactionOf({ revision, ranges, keys, changes }: Plan, additio
     if (isComplete) add(comparisonOf(planned));
   }
   if (then.length === 0) return emptyTxn;
-  if (records.length > 0) writeTypeChanges(then, records);
+  // A deployed prefix takes no apply without records (src/service/unrecorded_deployments.ts).
+  if (records.length > 0 || (additions.records !== null && deployment === null)) writeTypeChanges(then, records);
   if (deployment !== null) writeDeployment(then, deployment);
   const adopted = adoptable.filter(({ key }) => rewritten.has(key));
   return { compare, then: then.peek(), adopted, unrecordedCount, isComplete };

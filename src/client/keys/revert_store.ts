@@ -11,7 +11,7 @@ import { SentWrites } from "../sent_writes.ts";
 import { restoredBy } from "./deployments.ts";
 import type { DifferenceReader } from "./differences.ts";
 import type { KeyStore } from "./key_store.ts";
-import type { KeyState, RevertStore, RevertTxn } from "./revert.ts";
+import { isRefusal, type KeyState, type RevertStore, type RevertTxn } from "./revert.ts";
 import { rangeOf, type Selection } from "./selection.ts";
 import { type RecordingTxn, type TxnOutcome, withRecords } from "./txn.ts";
 import { readDeployments, readTypes } from "./types.ts";
@@ -75,11 +75,18 @@ export function revertStoreOf(
     rollback: DeploymentOperation | null,
   ): Promise<TxnOutcome> => {
     const annotation = await annotationFor(steps.then.map(keyOf));
-    const records = new ByteWriter();
-    if (types.length > 0) writeTypeChanges(records, types);
-    if (rollback !== null) writeDeployment(records, rollback);
-    const txn = { ...steps, [withRecords]: records.peek() };
-    return sent.track(client.txn(txn, { ...size, ...limits, ...annotation }), ({ succeeded }) => succeeded);
+    const sendWith = (hasTypes: boolean): Promise<TxnOutcome> => {
+      const records = new ByteWriter();
+      if (hasTypes) writeTypeChanges(records, types);
+      if (rollback !== null) writeDeployment(records, rollback);
+      const txn = { ...steps, [withRecords]: records.peek() };
+      return sent.track(client.txn(txn, { ...size, ...limits, ...annotation }), ({ succeeded }) => succeeded);
+    };
+    return sendWith(types.length > 0).catch((error: unknown) => {
+      // A deployed prefix takes a deployment only with records, and a cluster below their level takes no empty list.
+      if (annotation[asDeployment] !== true || !isRefusal(error)) throw error;
+      return sendWith(true);
+    });
   };
   /** Null if the revert is no rollback, or cannot be recorded as one. */
   const sendAsRollback = async (own: RevertTxn, size: SizeOptions): Promise<TxnOutcome | null> => {
