@@ -14,13 +14,13 @@ import { rejection } from "../helpers/errors.ts";
 const documentOf = (client) => client.prefix("app/").object(z.record(z.string(), z.unknown())).get();
 
 /** Applies the numbers, and returns the two ends of the check. */
-async function startCheck(client, values: Record<string, number>) {
+async function startCheck(client, values: Record<string, number>, options = {}) {
   const puts = Object.entries(values).map(([name, value]) => ({
     ...{ key: keyBytes(`app/${name}`), value: keyBytes(`${value}`) },
     ...{ ifRevision: null, type: keyTypeOf("number") },
   }));
   const wanted = { prefix: keyBytes("app/"), puts };
-  const request = { ...wanted, ifRevision: null, dryRun: false, requestId: null, awaitsCheck: true };
+  const request = { ...wanted, ifRevision: null, dryRun: false, requestId: null, awaitsCheck: true, ...options };
   const pin = new HistoryPin();
   const { revision, plan } = await applyKeys({ store: client, clock: systemPlatform.clock }, request, pin.add({}));
   const applied = { prefix: "app/", wanted, revision, hasWritten: revision > plan.revision, pin };
@@ -144,4 +144,16 @@ test("an apply that stays in effect without a quorum does not exit as one that w
     for (const { id } of [follower, other]) cluster.kill(id);
     const errors = [await undoApply({ ...applied, client }, "the check exited with 1"), await rejection(pass())];
     for (const error of errors) expect(error).toMatchObject({ exit: 4, applied: "yes" });
+  }));
+
+test("an apply with a check is refused if its undo would exceed one revision", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const names = [..."abcdefgh"];
+    for (const name of names) await client.put(`app/${name}`, new Uint8Array(2 ** 20));
+    const revision = await client.revision();
+    const start = () => startCheck(client, Object.fromEntries(names.map((name) => [name, 1])), { failOnHotfix: false });
+    expect(await rejection(start())).toMatchObject({ code: "TOO_LARGE", applied: "no" });
+    expect(await client.revision()).toBe(revision);
+    await client.put("app/a", "0");
+    expect(await (await start()).fail()).toBe("undone");
   }));

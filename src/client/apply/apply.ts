@@ -34,6 +34,7 @@ import {
   applyOperation,
   emptyTxn,
   type PlannedTxn,
+  requireUndoable,
   transactionOf,
   type TxnSummary,
 } from "./transaction.ts";
@@ -163,6 +164,7 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
     const hotfixes = await (request.findHotfixes?.(plan) ?? hotfixesIn(store, plan, options));
     const refusal = refusalOf(request, { plan, hotfixes });
     if (refusal !== null) return { kind: "refused", refusal, revision: until, plan, hotfixes, adopted: [] };
+    if (request.awaitsCheck === true) requireUndoable(plan);
     const unchanged = rewritableIn(plan, request);
     const needsAdoptable = request.noAdopt !== true || plan.nullChanges.length > 0 || request.restores !== undefined;
     const [undeployed, deployments] = await Promise.all([

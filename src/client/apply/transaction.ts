@@ -29,6 +29,7 @@ import {
 import { revertBytesOf } from "../keys/revert.ts";
 import { recordBytesOf } from "../keys/type_differences.ts";
 import type { Operation, Repeatable } from "../operation.ts";
+import { NotAppliedError } from "../outcomes.ts";
 import { frameBytesMax } from "../rpc/frame.ts";
 import { type Plan, type PlannedKey, tooLargeError } from "./plan.ts";
 import type { PlannedRecord } from "./records.ts";
@@ -148,6 +149,25 @@ export function transactionOf({ revision, ranges, keys, changes }: Plan, additio
   if (deployment !== null) writeDeployment(then, deployment);
   const adopted = adoptable.filter(({ key }) => rewritten.has(key));
   return { compare, then: then.peek(), adopted, unrecordedCount, isComplete };
+}
+
+/** Throws TOO_LARGE unless the old values and types of `plan` fit into one request. */
+export function requireUndoable({ changes, records }: Plan): void {
+  const { bytesMax, recordBytesMax } = largeTxnLimits;
+  const recordBytes = records.reduce(
+    (sum, { key, stored, isRequired }) =>
+      sum + (isRequired || stored !== null ? recordBytesOf({ key, type: stored }) : 0),
+    0,
+  );
+  const bytes = changes.reduce(
+    (sum, { key, storedBytes }) => sum + revertBytesOf(key, storedBytes),
+    overheadBytes + Math.max(0, recordBytes - recordBytesMax),
+  );
+  if (bytes <= bytesMax) return;
+  const problem = `its undo would need a request of ${bytes} bytes, and the limit is ${bytesMax / 2 ** 20} MiB`;
+  throw new NotAppliedError("TOO_LARGE", `Cannot apply with a check: ${problem}`, {
+    hint: "nothing was changed; change fewer large values at a time, or apply without --check",
+  });
 }
 
 /** The result may be that of another transaction under the same id, so its operations are not read. */
