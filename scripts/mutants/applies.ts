@@ -24,7 +24,7 @@ export const applyMutants: readonly Mutant[] = [
   }),
   wholeMutant("apply: only a guarded apply marks its revision", {
     file: apply,
-    find: "[asDeployment]: request.restores === undefined",
+    find: "[asDeployment]: prepared.isMarked",
     replace: "[asDeployment]: request.failOnHotfix === true",
   }),
   wholeMutant("apply: the guard permits one hotfix", {

@@ -322,3 +322,13 @@ test("an import with --delete takes back neither a hotfix of a deployed prefix n
     await client.apply("plain/inner/", { b: 1 });
     expect(await importTo("plain/")).toContain("keys of the deployment of plain/inner/");
   }));
+
+test("a rollback that changes no key neither makes nor adopts a hotfix", () =>
+  withSingleNode(async ({ client }) => {
+    for (const host of ["db1", "db2", "db1"]) await client.apply("app/", { host });
+    expect(await client.rollback("app/", { deployment: 1 })).toMatchObject({ deployment: 1, changed: [] });
+    await client.apply("app/", { host: "db3" });
+    await client.rollback("app/");
+    expect(await client.rollback("app/", { deployment: 3 })).toMatchObject({ deployment: 3, changed: [] });
+    expect((await rejection(client.apply("app/", { host: "db3" }))).reason).toBe("hotfix");
+  }));

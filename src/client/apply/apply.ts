@@ -61,7 +61,7 @@ export interface ApplyRequest extends WantedKeys {
   readonly noDeployment?: boolean | undefined;
   /**
    * The number of the deployment that the wanted keys are. The revision is then a rollback, even if no key differs from the
-   * deployment that it replaces, and its keys count as hotfixes.
+   * deployment that it replaces, and the keys that it changes count as hotfixes.
    */
   readonly restores?: number | undefined;
   /** Replaces the rule that a key is a hotfix if its last write is no deployment. */
@@ -134,7 +134,8 @@ export async function applyKeys(ports: ApplyPorts, request: ApplyRequest, limits
 
 type Prepared =
   /** `reduced` is the write to send after `error` has rejected this one; null if the error has another cause than the records. */
-  | ({ readonly kind: "write"; reduced(error: ProaError): Prepared | null } & ReviewedPlan & PlannedTxn)
+  | ({ readonly kind: "write"; readonly isMarked: boolean; reduced(error: ProaError): Prepared | null } & ReviewedPlan &
+      PlannedTxn)
   | ({ readonly kind: "unchanged" } & ReviewedPlan)
   | { readonly kind: "failed"; readonly error: ProaError }
   | (ApplyOutcome & { readonly kind: "conflict" | "refused" });
@@ -188,7 +189,11 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
           ? preparedFor("none")
           : null;
       };
-      return { kind: "write", reduced, ...reviewed };
+      // A key that a rollback writes only for the sake of its record stays what it was: deployed, or a hotfix.
+      const isMarked =
+        request.restores === undefined ||
+        (plan.changes.length === 0 && new Set(additions.carriers).isDisjointFrom(new Set(undeployed)));
+      return { kind: "write", isMarked, reduced, ...reviewed };
     };
     return preparedFor("all");
   } catch (error) {
@@ -293,7 +298,7 @@ async function send(
 ): Promise<TxnSummary> {
   const once = { id, fingerprint: fingerprintOfRequest(request) };
   if (prepared.kind !== "write") return store.run(applyOperation(emptyTxn, once), options);
-  const annotated = { ...options, message: request.message, [asDeployment]: request.restores === undefined };
+  const annotated = { ...options, message: request.message, [asDeployment]: prepared.isMarked };
   return runAnnotated(store, applyOperation(prepared, once), annotated);
 }
 
