@@ -176,11 +176,11 @@ export type ValueSource =
   | { readonly kind: "file"; readonly path: string }
   | { readonly kind: "stdin" };
 
-/** A required argument that is `-` for stdin, `@FILE`, or the value itself. After `--` it is always the value itself. */
+/** A required argument that is `-` for stdin, `@FILE`, or the value itself. After `--`, only `-` is special, as for `cat`. */
 export function valueSource(description: string): ArgumentSpec<ValueSource> {
   const read = (texts: readonly string[], isLiteral = false): ValueSource => {
     const text = only(texts);
-    if (!isLiteral && text === "-") return { kind: "stdin" };
+    if (text === "-") return { kind: "stdin" };
     return !isLiteral && text.startsWith("@") ? { kind: "file", path: text.slice(1) } : { kind: "text", text };
   };
   return { description, arity: "required", words: [], read };

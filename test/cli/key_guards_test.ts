@@ -62,17 +62,17 @@ test("a delete or a revert with a prefix that lacks a separator needs --allow-un
       expect(await proa(`proa kv del --ignore-missing --prefix ${keys}`), keys).not.toContain("exit");
   }));
 
-test("a value after -- is literal, and a suggested put still reads stdin for a key with a leading dash", () =>
+test("a value after -- names no file, and a suggested put still reads its file for a key with a leading dash", () =>
   withCommands(async (proa, client) => {
-    for (const value of [`@${import.meta.path}`, "@alice", "-", "--"])
+    for (const value of [`@${import.meta.path}`, "@alice", "--"])
       for (const words of ["put -- k", "kv put k --", "put k -m why --"]) {
         expect(await proa(`proa ${words} '${value}'`, "stdin")).toStartWith("ok");
         expect((await client.get("k"))?.text).toBe(value);
       }
-    await proa("proa put k - --", "stdin");
+    await proa("proa put -- k -", "stdin");
     expect((await client.get("k"))?.text).toBe("stdin");
-    await proa(hintText([kvCommand("put", { key: "-k" }, [], ["-"])]), "stdin");
-    expect((await client.get("-k"))?.text).toBe("stdin");
+    await proa(hintText([kvCommand("put", { key: "-k" }, [], [`@${import.meta.path}`])]));
+    expect((await client.get("-k"))?.text).toStartWith("/** What the commands");
   }));
 
 test("a transaction whose condition is false exits with 6 unless it has an else branch", () =>

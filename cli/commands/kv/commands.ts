@@ -56,7 +56,7 @@ const put = command({
     "from its lease.",
   args: {
     key: required(text, "1 byte to 8 KiB"),
-    value: valueSource("0 bytes to 1 MiB; - for stdin, @FILE for a file; literal after --"),
+    value: valueSource("0 bytes to 1 MiB; - for stdin, @FILE for a file unless it follows --"),
   },
   options: {
     ifAbsent: flag("only if the key does not exist, else exit 6"),

@@ -20,8 +20,8 @@ export function kvCommand(
   options: readonly (string | number)[] = [],
   values: readonly string[] = [],
 ): SuggestedCommand {
-  // A key with a leading dash would need `--`, after which `-` and `@FILE` are literal values.
-  const mustHideDash = values.length > 0 && key?.startsWith("-") === true;
+  // A key with a leading dash would need `--`, after which `@FILE` is a literal value.
+  const mustHideDash = values[0]?.startsWith("@") === true && key?.startsWith("-") === true;
   const mustEncode =
     keyEncoding === "text" && (mustHideDash || [key, prefix, start, end].some((text = "") => !isTypableKey(text)));
   const encoding = mustEncode ? "percent" : keyEncoding;
