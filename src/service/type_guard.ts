@@ -288,7 +288,7 @@ function recordsSetBy(
   hasTypes: boolean,
 ): { readonly types: Map<string, ValueType[]>; readonly prefixes: readonly string[] } | null {
   const prefixes: string[] = [];
-  let types: Map<string, ValueType[]> | null = null;
+  let types = null as Map<string, ValueType[]> | null; // `visit` sets it, which the compiler does not see
   const visit = (command: CommandCursor): boolean => {
     if (command.kind === "txn") {
       const txn = decodeTxn(command.body());
