@@ -304,9 +304,13 @@ test("a read of several pages sees one revision, and validates it once", () =>
     const { revision } = await client.apply("app/", valuesOf("1"));
     let validations = 0;
     const schema = undeclared(z.preprocess((value) => (validations++, value), all(text)));
-    const reading = get(client, schema);
-    await client.put("app/k999", "2"); // on the last page
-    expect(await reading).toEqual(valuesOf("1"));
+    let isRead = false;
+    const reading = get(client, schema).finally(() => (isRead = true));
+    const firstAndLast = ["app/k0", "app/k999"];
+    for (let round = 2; !isRead; round++)
+      await client.txn({ then: firstAndLast.map((put) => ({ put, value: `${round}` })) });
+    const read = await reading;
+    expect(read).toEqual({ ...valuesOf("1"), k0: read.k0, k999: read.k0 });
     expect(validations).toBe(1);
     expect(await client.prefix("app/").object(all(text)).get({ revision })).toEqual(valuesOf("1"));
   }));
