@@ -26,7 +26,7 @@ import type { Condition, KeyCommand, Transaction } from "../../workload/commands
 import { compareValues, type KeyVersion, valueBytes } from "../../workload/versions.ts";
 import { anyUser, mayRun } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
-import { type CallDraw, chosenLeaseIds, type Draws, type Keys, type Put } from "./draws.ts";
+import { type CallDraw, chosenLeaseIds, deploysGeneratedKeys, type Draws, type Keys, type Put } from "./draws.ts";
 import {
   type Expectation,
   expectCommand,
@@ -75,7 +75,9 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
       ...expectCommand(input, writeResult),
     };
   },
-  txn: (draw) => txnCall({ ...draw.txn(), annotation: draw.annotation() }),
+  // A deployed prefix refuses a transaction that has the mark of a deployment and no records.
+  txn: (draw) =>
+    txnCall({ ...draw.txn(), annotation: deploysGeneratedKeys(draw.mix) ? draw.message() : draw.annotation() }),
   get: read,
   revision(draw) {
     const { at } = draw.moment();
