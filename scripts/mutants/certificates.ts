@@ -41,8 +41,8 @@ export const certificateMutants: readonly Mutant[] = [
   }),
   holderMutant("a plain request ends an overlap that a client needs", "an overlap is a deadline", {
     file: rotation,
-    find: "current.endsAt === null || holdersOfOldCa(context).length > 0",
-    replace: "current.endsAt === null",
+    find: "current.endsAt === null || passwordUsers.length > 0 || holdersOfOldCa(context).length > 0",
+    replace: "current.endsAt === null || passwordUsers.length > 0",
   }),
   wholeMutant(
     "edge: certificates: an old disk is a peer of a node that missed the end",
