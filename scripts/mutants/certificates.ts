@@ -98,7 +98,7 @@ export const certificateMutants: readonly Mutant[] = [
     replace: "return await changeRecords(call, [",
   }),
   wholeMutant("certificates: join tokens outlast their CA", {
-    file: rotation,
+    file: "src/service/join/join_records.ts",
     find: "...records.list(tokenRecordPrefix), ",
     replace: "",
   }),

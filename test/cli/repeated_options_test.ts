@@ -76,7 +76,7 @@ test("a carriage return from a script with CRLF is rejected, except in the words
   const parse = (line: string) => parseCommandLine(line.split(" "), commands);
   for (const line of ["put k v\r", "put app\r/k v", "ls --json\r", "status\r", "lock a\r -- true", "put k -- -v\r"])
     expect(() => parse(line), line).toThrow("contains a carriage return");
-  expect(parse("put k a\r\nb\r").input.args.value).toBe("a\r\nb\r");
+  expect(parse("put k a\r\nb\r").input.args.value.text).toBe("a\r\nb\r");
   expect(parse("lock a printf b\r").input.args.cmd).toEqual(["printf", "b\r"]);
   for (const name of ["PROA_DATA", "PROA_USER", "PROA_PASSWORD"])
     expect(await commandsWith({ env: { [name]: "a\r" } })("proa version")).toMatch(/carriage return.*CRLF.*exit 2$/s);

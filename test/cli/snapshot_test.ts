@@ -65,7 +65,7 @@ test("save atomically replaces an existing file, also through a symlink", () =>
   inTempDirectory((directory) =>
     withNode(savedBytes(), "end", async (endpoint) => {
       const [file, link] = [join(directory, "file"), join(directory, "link")];
-      writeFileSync(file, "before");
+      writeFileSync(file, "");
       symlinkSync(file, link);
       const saved = await proa(["snapshot", "save", link, "-e", endpoint]);
       expect(saved).toEqual({
