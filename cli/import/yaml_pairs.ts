@@ -44,7 +44,6 @@ export function readYaml(text: string, { budget = new Budget(), ...options }: Do
   const first = lineAt(document.contents?.range[0]);
   const targets = aliasTargets(document, lineAt);
   checkYamlSize(document.contents, targets, budget);
-  if (options.recordsTypes === true) rejectLeadingZeros(document, lineAt);
   keepLiterals(document, lineAt);
   const tree = resolveDocument(document, targets);
   const isWrapped = options.flatten !== true && document.has("apiVersion") && isDataKind(document.get("kind"));
@@ -164,20 +163,6 @@ function offsetOfKey(node: unknown, key: string): number | null {
     else if (key.startsWith(`${name.value}/`)) found = offsetOfKey(value, key.slice(name.value.length + 1)) ?? found;
   }
   return found;
-}
-
-/** `0644` is 420 in YAML 1.1 and 644 in YAML 1.2, so no recorded type is right for both. */
-function rejectLeadingZeros(document: Document, lineAt: (offset?: number) => number): void {
-  visit(document, {
-    Scalar(position, { value, source = "", range }) {
-      if (position === "key" || typeof value !== "number" || !/^[-+]?0\d/.test(source)) return;
-      throw badLine(
-        lineAt(range?.[0]),
-        "programs read a number with a leading zero differently",
-        "put quotes around it to keep the text, remove the zero, or write an octal number as in 0o644",
-      );
-    },
-  });
 }
 
 function keepLiterals(document: Document, lineAt: (offset?: number) => number): void {

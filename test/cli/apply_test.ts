@@ -83,7 +83,7 @@ test("a user with a grant on the prefix applies, and learns who has changed a ke
   ));
 
 const inputs: Record<string, string | Uint8Array> = {
-  "crlf.yaml": '\uFEFFdb:\r\n  port: "0080"\r\n  hosts: [a, b]\r\n  user:\r\n',
+  "crlf.yaml": "\uFEFFdb:\r\n  port: 0080\r\n  hosts: [a, b]\r\n  user:\r\n",
   "utf16.env": Buffer.from("\uFEFFexport CITY='Köln'\nCITY=Bonn # later\n", "utf16le"),
   "a.toml": '[db]\nport = 5432\nname = "x"\n',
   "a.ini": "[db]\nname = 'Order #5'\n",

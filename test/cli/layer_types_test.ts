@@ -42,11 +42,11 @@ function objectOf(mapping: Mapping): unknown {
 }
 
 test("a value has the type that its format gives it", async () => {
-  const yaml = `{n: 4, q: "4", b: True, s: "true", no: no, hex: 0x1F, zip: "01234", tag: !!str 1, int: !!int "2", e: "", "": {},
-    bin: !!binary /wA=, l: ["0x1F", {"0o7": 0o7}, "007", 0x1F, .inf, FALSE, null]}`;
+  const yaml = `{n: 4, q: "4", b: True, s: "true", no: no, hex: 0x1F, zip: 01234, tag: !!str 1, int: !!int "2", e: "", "": {},
+    bin: !!binary /wA=, l: ["0x1F", {"0o7": 0o7}, 007, 0x1F, .inf, FALSE, null]}`;
   expect(await documentFrom(["yaml", yaml])).toEqual({
     ...{ n: 4, q: "4", b: true, s: "true", no: "no", hex: 31, tag: "1", int: 2, e: "", "": {} },
-    zip: "01234",
+    zip: { text: "01234" },
     bin: [255, 0],
     l: ["0x1F", { "0o7": 7 }, "007", 31, Infinity, false, null],
   });
@@ -126,13 +126,7 @@ test("generated layers give their merged document", async () => {
   }
 });
 
-test("an apply rejects a YAML number with a leading zero", async () => {
-  for (const text of ["mode: 0644", "v: [{mode: 0400}]", "n: -010"])
-    await expect(documentFrom(["yaml", `a: 1\n${text}`])).rejects.toThrow(/line 2: .*leading zero/);
-  expect(await documentFrom(["yaml", "007: [0o644, 0, 0.5, !!str 01]"])).toEqual({ "007": [420, 0, 0.5, "01"] });
-});
-
-test("in an import, a number with a leading zero in a list keeps its text, and is listed as a number", () => {
+test("a number with a leading zero in a list keeps its text, and is listed as a number", () => {
   const [{ command }] = readYaml('v: [{mode: 0644}, "0644", 0x1F, !!timestamp 2024-01-02]').pairs;
   expect(Buffer.from(command.value).toString()).toBe('[{"mode":"0644"},"0644","0x1F","2024-01-02"]');
   expect(command.type?.numbers).toEqual([0, 2]);

@@ -1,6 +1,6 @@
 /** The cluster with users and spaces that each release has stored opens whole, from its directories and from its backup. */
 import { describe, expect, test } from "bun:test";
-import { readdirSync, writeFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type SampleCluster, staticSample, unraisedSample, withSample } from "../../cluster/sample_cluster.ts";
 import {
@@ -158,12 +158,7 @@ async function expectWatchesResume({ cluster, release, isRestored }: Opened): Pr
 }
 
 async function expectApply({ cluster, release, isRestored }: Opened): Promise<void> {
-  const apply = (file: string): string => {
-    // The upgrade step for a number with a leading zero.
-    const quoted = sampleText(`${release}/${file}`).replace(/(?<=^large: )0\d+$/m, '"$&"');
-    writeFileSync(join(cluster.directory, file), quoted);
-    return `kv apply '${join(cluster.directory, file)}' --prefix app/conf/`;
-  };
+  const apply = (file: string): string => `kv apply '${samplePath(`${release}/${file}`)}' --prefix app/conf/`;
   const { revision, undo } = sampleJson(`${release}/apply.json`);
   await cluster.exits(0, `${apply("apply.yaml")} --dry-run --exit-code`);
   const revert = undo.replace(/^proa /, "").replace("--user ada", "--user ada:sample-ada");
