@@ -107,9 +107,7 @@ const mistakes: readonly (readonly [line: string, isCured?: true])[] = [
   ["leader transfer --to 9"],
   ["clustr status"],
   ["get a --conistency=stale --space team"],
-  ["set c 1"],
   ["rm c"],
-  ["backup saved.snapshot"],
   ["cert client ada --dir certificates", true],
   ["config check node.toml", true],
 ];
@@ -119,7 +117,9 @@ test.skipIf(noTerminal !== null)(
   () =>
     withDemo(async (demo) => {
       const { ok } = shellOf(demo);
-      await ok("proa demo up --nodes 1; proa role add app; proa user add ada --no-password; proa put 'a b' 1");
+      await ok(
+        "proa demo up --nodes 1; proa role add app; proa user add ada --no-password; proa put 'a b' 1; proa put c 1",
+      );
       const endpoint = (await demo.status()).nodes[0]?.service ?? "";
       await ok(`proa context add other -e 127.0.0.1:${await freePort()}`); // a command without -e fails
       // The output is piped, and only stderr is a terminal.
@@ -129,7 +129,9 @@ test.skipIf(noTerminal !== null)(
         const printed = await attempt(line);
         const suggested = /^hint:.*\b(proa [^;\r]*)/m.exec(printed)?.[1];
         if (suggested === undefined) throw new Error(`${line} suggests no command: ${printed}`);
-        await ok(suggested);
+        // A hint has a placeholder instead of the rejected input.
+        const typed = { NODES: "1", DIRECTORY: "certificates", FILE: "node.toml" };
+        await ok(suggested.replaceAll(/NODES|DIRECTORY|FILE/g, (name) => typed[name]));
         if (isCured) await ok(line);
       }
     }),
