@@ -19,7 +19,7 @@ import { keyHistory } from "../../../src/client/http/kv_requests.ts";
 import { type Hint, proa, ProaError } from "../../../src/lib/errors.ts";
 import { momentText } from "../../../src/lib/time/moment.ts";
 import { joinPages, pageLimit, pagesOf } from "../../../src/lib/async/pages.ts";
-import { authorText, messageText } from "./writers.ts";
+import { authorField, authorText, messageText } from "./writers.ts";
 
 type Version = Json<"history">["versions"][number];
 
@@ -138,7 +138,7 @@ function historyTable(versions: readonly Version[]): string {
 /** The time and the author are last, because scripts read the value from the third field. */
 function historyLine(version: Version): string {
   const { mod_revision: revision, time = "-", author = null } = version;
-  return `${[revision, ...changeFields(version), time, author === null ? "-" : authorText(author)].join("\t")}\n`;
+  return `${[revision, ...changeFields(version), time, authorField(author)].join("\t")}\n`;
 }
 
 function changeFields(version: Version): readonly [operation: string, value: string] {

@@ -29,7 +29,7 @@ import { assert } from "../../../src/lib/assert.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { sameKeyType } from "../../../src/lib/documents/value_types.ts";
 import { type KeyRange, keyText } from "../../../src/wire/mod.ts";
-import { authorText, messageText, statusTexts } from "./writers.ts";
+import { authorField, authorText, messageText, statusTexts } from "./writers.ts";
 
 export type HistoryRequest = WithPrefix<RequestOf<"kv history">>;
 
@@ -334,7 +334,7 @@ function changeOf(event: Event): Change {
 
 /** Has no message: scripts read six fields, and run the last as a command. */
 function changeLines({ revision, time = "-", author, events }: Revision, undo: string): string {
-  const origin = `${revision}\t${time}\t${author === null ? "-" : authorText(author)}`;
+  const origin = `${revision}\t${time}\t${authorField(author)}`;
   return events
     .map((event) => `${origin}\t${event.type === "put" ? "put" : "del"}\t${escapeBytes(keyOf(event))}\t${undo}\n`)
     .join("");

@@ -25,6 +25,11 @@ export function authorText(author: string | null): string {
   return /^(?:-$|[("])/.test(author) ? `"${escapeText(author)}"` : escapeText(author);
 }
 
+/** The author as a field of a line in a pipe. */
+export function authorField(author: string | null): string {
+  return author === null ? "-" : authorText(author);
+}
+
 /** One line in quotes, which no message can end early. */
 export function messageText(message: string): string {
   return `"${escapeText(message).replaceAll('"', '\\"')}"`;
