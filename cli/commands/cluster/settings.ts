@@ -51,8 +51,10 @@ export async function set(
   const settings = isChange ? await admin.changeSettings(changes) : await admin.settings();
   // Scripts get sizes in bytes, and only the settings that are set.
   const listsAll = !isChange && stdoutIsTerminal() && output.mode === "table";
+  // The response omits a setting that was turned off.
+  const current: JsonSettings = { ...changes, ...settings };
   const shown = isChange
-    ? Object.fromEntries(Object.keys(given).map((name) => [name, ({ ...changes, ...settings } as JsonSettings)[name]]))
+    ? Object.fromEntries(Object.keys(given).map((name) => [name, current[name]]))
     : { ...(listsAll && (await visibleDefaults(context))), ...settings };
   const lines = Object.entries({ ...shown, ...(stdoutIsTerminal() && mapSettings(shown, textOf)) }).map(
     ([name, value]) => `${name}=${String(value)}\n`,
