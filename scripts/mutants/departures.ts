@@ -28,7 +28,7 @@ export const departureMutants: readonly Mutant[] = [
     replace: "void hold;",
   }),
   stranded("a transaction selects the newest key in place of the oldest", {
-    file: "src/store/txn_selection.ts",
+    file: "src/store/first_creations.ts",
     find: 'order === "oldest" ? 1 : -1',
     replace: 'order === "oldest" ? -1 : 1',
   }),

@@ -39,9 +39,9 @@ export const queueMutants: readonly Mutant[] = [
     replace: "this.past.compare(b, a)",
   }),
   mutant("queue: a scan returns the newest keys of one revision in descending order", {
-    file: search,
-    find: "sign * (created - other.created) >= 0",
-    replace: "sign * (created - other.created) > 0",
+    file: "src/store/first_creations.ts",
+    find: "?.created ?? 0)) < 0",
+    replace: "?.created ?? 0)) <= 0",
   }),
   orderMutant("queue order: its bounds do not count as memory", {
     file: order,

@@ -1,10 +1,11 @@
 /**
  * Finds the oldest or newest keys of a range in steps, between which entries may be applied. Uses the order of the range
- * if the node has room for it. Otherwise scans the range, and holds no more keys than it returns.
+ * if the node has room for it. Otherwise scans the range.
  */
 import { successor } from "../lib/bytes/key_order.ts";
 import type { CreatedQuery, KeyRange } from "../wire/mod.ts";
 import type { Creation, CreationBounds } from "./creation_order.ts";
+import { FirstCreations } from "./first_creations.ts";
 import { noRow } from "./memory/mod.ts";
 import type { OrderCache } from "./order_cache.ts";
 import type { ReadableKeys } from "./readable_keys.ts";
@@ -30,7 +31,7 @@ export class CreationSearch {
   private hasBegun = false;
   /** The first key that the scan has not visited; null unless the range is being scanned. */
   private next: Uint8Array | null = null;
-  private readonly scanned = { count: 0, matches: 0, first: [] as Creation[] };
+  private scanned: FirstCreations | undefined;
 
   /**
    * `keys` must show the same state in each step, and `revision` must be readable in that state. Null if the search exceeds
@@ -65,27 +66,14 @@ export class CreationSearch {
   ): FoundCreations | "unfinished" {
     const { versions, table } = keys;
     const start = (this.next ??= selection.start);
+    const scanned = (this.scanned ??= new FirstCreations(selection));
     if (budget.isSpent) return "unfinished";
     keys.scanAt(revision, { start, end: selection.end }, (key, row) => {
-      if (row !== noRow) this.add({ created: versions.rows.createRevision(row), key }, selection);
+      if (row !== noRow) scanned.add(key, versions.rows.createRevision(row));
       if (!budget.spendAndCheck(1 + versions.takeSkipped())) return true;
       this.next = successor(table.bytes(key));
       return false;
     });
-    return this.next === start ? this.scanned : "unfinished";
-  }
-
-  /** The scan is in key order, so a key follows the earlier keys of its revision. */
-  private add(creation: Creation, { createdMin, createdMax, order, limit }: CreationSelection): void {
-    const { scanned } = this;
-    const { created } = creation;
-    scanned.count++;
-    if (created < createdMin || created > createdMax) return;
-    scanned.matches++;
-    const sign = order === "oldest" ? 1 : -1;
-    const position = scanned.first.findLastIndex((other) => sign * (created - other.created) >= 0) + 1;
-    if (position === limit) return;
-    scanned.first.splice(position, 0, creation);
-    if (scanned.first.length > limit) scanned.first.pop();
+    return this.next === start ? scanned : "unfinished";
   }
 }

@@ -6,6 +6,7 @@ import type { ByteWriter } from "../lib/bytes/byte_writer.ts";
 import { successor } from "../lib/bytes/key_order.ts";
 import { pageSize } from "../lib/simulation.ts";
 import { type CreatedQuery, noBytes, rangeItemBytes, txnOrderedKeysMax, writeCreatedResponse } from "../wire/mod.ts";
+import { FirstCreations } from "./first_creations.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { Row } from "./memory/mod.ts";
 import { copyCost, type SlicedWork, type WorkBudget } from "./work.ts";
@@ -23,7 +24,8 @@ export function* selectByCreation(
   const { table, versions } = keys;
   const count = keys.count(query);
   if (count > txnOrderedKeysMax) return;
-  const { selected, matches } = yield* select(keys, query, budget);
+  const { first, matches } = yield* select(keys, query, budget);
+  const selected = first.map(({ key }) => table.newest(key));
   const keyOf = (row: Row): Uint8Array => table.bytes(versions.rows.key(row));
   const itemBytes = (row: Row): number =>
     rangeItemBytes({ keyLength: keyOf(row).length, valueLength: query.keysOnly ? 0 : versions.rows.length(row) });
@@ -37,28 +39,19 @@ export function* selectByCreation(
   budget.spend(copyCost(bytes));
 }
 
-function* select(
-  keys: KeySpace,
-  { start, end, order, createdMin, createdMax, limit }: CreatedQuery,
-  budget: WorkBudget,
-): SlicedWork<{ readonly selected: readonly Row[]; readonly matches: number }> {
+function* select(keys: KeySpace, query: CreatedQuery, budget: WorkBudget): SlicedWork<FirstCreations> {
   const { rows } = keys.versions;
-  const sign = order === "oldest" ? 1 : -1;
-  // The scan is in key order and the sort is stable, so the lower key of one revision comes first.
-  const compare = (a: Row, b: Row): number => sign * (rows.createRevision(a) - rows.createRevision(b));
-  const isWithin = (row: Row): boolean =>
-    rows.createRevision(row) >= createdMin && rows.createRevision(row) <= createdMax;
-  let selected: Row[] = [];
-  let matches = 0;
-  for (let next = start; ;) {
-    const keysMax = pageSize(budget.stepLimit);
-    const page = keys.firstRows({ start: next, end }, keysMax);
-    const candidates = page.filter(isWithin);
-    matches += candidates.length;
-    selected = selected.concat(candidates).sort(compare).slice(0, limit);
-    const last = page.length < keysMax ? undefined : page.at(-1);
-    if (last !== undefined) next = successor(keys.table.bytes(rows.key(last)));
-    if (budget.spendAndCheck(page.length)) yield;
-    if (last === undefined) return { selected, matches };
+  const found = new FirstCreations(query);
+  for (let start: Uint8Array | null = query.start; start !== null;) {
+    const [countBefore, keysMax] = [found.count, pageSize(budget.stepLimit)];
+    const range = { start, end: query.end };
+    start = null;
+    keys.scan(range, (key, row) => {
+      found.add(key, rows.createRevision(row));
+      if (found.count - countBefore === keysMax) start = successor(keys.table.bytes(key));
+      return start === null;
+    });
+    if (budget.spendAndCheck(found.count - countBefore)) yield;
   }
+  return found;
 }
