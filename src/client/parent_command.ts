@@ -4,7 +4,8 @@
  * that: they would also apply to a job that names another cluster, and send the context's password there.
  *
  * A job either shares the connection of its parent, and then inherits each flag that it does not set, or it inherits
- * nothing. Without inheritance, the job must name any cluster or space in which it differs from its parent.
+ * nothing. A job that names a context inherits nothing, even if its parent uses the same context. Without inheritance, the
+ * job must name any cluster or space in which it differs from its parent.
  */
 import { defaultEndpoints, listsEndpoint, splitEndpoints } from "../api/endpoints.ts";
 import { crc32 } from "../lib/bytes/checksum.ts";
@@ -95,13 +96,12 @@ export function parentIn(env: Variables): Parent | null {
 
 /** Whether no flag, variable or home directory of the job selects anything but the connection of the parent. */
 function sharesConnection(job: Job): boolean {
-  const { own, env, parent } = job;
-  const usesVariable = own.context === undefined && variableIn(env, "PROA_CONNECTION") !== undefined;
-  if (usesVariable !== parent.usesConnectionVariable || (usesVariable && hasChanged(job, "PROA_CONNECTION")))
-    return false;
+  const { env, parent } = job;
+  const usesVariable = variableIn(env, "PROA_CONNECTION") !== undefined;
+  if (namesContext(job) || usesVariable !== parent.usesConnectionVariable) return false;
   // In the home of the parent, another terminal may change the current context while the job runs.
   const implied = hasParentContexts(job) || usesVariable ? parent.context : readContexts(env).current;
-  const context = own.context ?? variableIn(env, "PROA_CONTEXT") ?? implied;
+  const context = variableIn(env, "PROA_CONTEXT") ?? implied;
   if (context !== parent.context || (context !== null && !hasParentContexts(job))) return false;
   const endpoints = endpointsOf(job);
   if (endpoints === undefined) return true;
@@ -123,7 +123,7 @@ function inheritedFlags(job: Job): Target {
   const hasUser = own.user !== undefined || setsVariable(job, "PROA_USER") || setsVariable(job, "PROA_TOKEN");
   return {
     ...own,
-    context: own.context ?? (isSelected ? flags.context : parent.context),
+    context: isSelected ? flags.context : parent.context,
     endpoints: namesEndpoints(job) ? own.endpoints : (followed ?? flags.endpoints),
     ca: own.ca ?? (setsVariable(job, "PROA_CA") ? undefined : flags.ca),
     clusterId: own.clusterId ?? flags.clusterId,
@@ -138,17 +138,16 @@ function inheritedFlags(job: Job): Target {
 function rejectUnnamedDifference(job: Job, needsSpace: boolean): void {
   const { own, env, parent } = job;
   const variable = (name: string): string | undefined => variableIn(env, name);
-  const namesContext =
-    own.context !== undefined || setsVariable(job, "PROA_CONTEXT") || hasChanged(job, "PROA_CONNECTION");
-  const namesCluster = namesContext || namesEndpoints(job) || own.clusterId !== undefined;
+  const hasContext = namesContext(job) || hasChanged(job, "PROA_CONNECTION");
+  const namesCluster = hasContext || namesEndpoints(job) || own.clusterId !== undefined;
   // A flag of the parent has overridden a variable. The job may rely on that variable, or may have set it to the same value.
   if (!namesCluster && hasParentContexts(job)) {
     const names = ["PROA_CONNECTION", "PROA_CONTEXT", "PROA_ENDPOINTS"].filter((name) => variable(name) !== undefined);
     throw ambiguity("cluster", `${names.join(" or ")} names another`, job);
   }
-  // The job's context replaces the --context of the parent, but only a space replaces its --space.
+  // The job's context replaces the --context of the parent, but only a context with a space replaces its --space.
   const keepsSpace =
-    needsSpace && (parent.flags.space ?? (namesContext ? undefined : parent.flags.context)) !== undefined;
+    needsSpace && (parent.flags.space ?? (hasContext ? undefined : parent.flags.context)) !== undefined;
   if (namesCluster && !keepsSpace) return;
   const given = {
     endpoints: endpointsOf(job),
@@ -156,10 +155,11 @@ function rejectUnnamedDifference(job: Job, needsSpace: boolean): void {
     cert: own.cert ?? variable("PROA_CERT"),
     space: variable("PROA_SPACE"),
   };
-  const { endpoints = defaultEndpoints, space = "default" } = withContext(given, { env, name: own.context });
+  const { endpoints = defaultEndpoints, space } = withContext(given, { env, name: own.context });
   if (!namesCluster && !endpoints.some((endpoint) => listsEndpoint(parent.endpoints, endpoint)))
     throw ambiguity("cluster", "the job has another home directory, and its settings lead to other endpoints", job);
-  if (keepsSpace && space !== (parent.space ?? "default"))
+  const namesSpace = namesContext(job) && given.space === undefined && space !== undefined;
+  if (keepsSpace && !namesSpace && (space ?? "default") !== (parent.space ?? "default"))
     throw ambiguity("space", "the job has a connection of its own, with another space", job);
 }
 
@@ -175,6 +175,10 @@ function savedEndpoints({ env, parent }: Job): readonly string[] | undefined {
 function endpointsOf({ own, env }: Job): readonly string[] | undefined {
   const listed = variableIn(env, "PROA_ENDPOINTS");
   return own.endpoints ?? (listed === undefined ? undefined : splitEndpoints(listed));
+}
+
+function namesContext(job: Job): boolean {
+  return job.own.context !== undefined || setsVariable(job, "PROA_CONTEXT") || setsVariable(job, "PROA_CONNECTION");
 }
 
 function namesEndpoints(job: Job): boolean {

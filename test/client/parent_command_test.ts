@@ -31,8 +31,19 @@ test("a job takes the flags of its parent, unless it has its own", () => {
   expect(withParentTarget({ space: "own", endpoints: ["a:1"] }, jobOf())).toEqual({ ...flags, space: "own" });
   expect(withParentTarget({}, { ...jobOf(), PROA_SPACE: "own" }).space).toBeUndefined();
   expect(withParentTarget({}, jobOf(), false).space).toBeUndefined();
-  expect(withParentTarget({ context: "ops" }, jobOf())).toEqual(inherited);
 });
+
+test("a context that a job names has the same meaning, whichever context its parent uses", () =>
+  inTempDirectory(async (directory) => {
+    const home = homeWith(directory, { prod: { endpoints: ["a:1"], space: "shop" }, plain: { endpoints: ["a:1"] } });
+    for (const context of ["prod", "plain"])
+      for (const typed of [{}, { context }]) {
+        const job = jobOf(home, { context, flags: { ...typed, space: "staging", user: "ada" } });
+        expect(withParentTarget({ context: "prod" }, job)).toEqual({ context: "prod" });
+        expect(withParentTarget({}, { ...job, PROA_CONTEXT: "prod" })).toEqual({});
+        expect(() => withParentTarget({ context: "plain" }, job)).toThrow("with another space");
+      }
+  }));
 
 test("a job acts as the user of its parent, unless it has credentials of its own", () => {
   const job = jobOf({}, { flags: { ...flags, user: "ada", cert: "/ada.crt", key: "/ada.key" } });
@@ -104,7 +115,7 @@ test("a job gets the present endpoints of a context that its parent follows", ()
     const withVariable = { followsContext: true, flags: { ...flags, endpoints: undefined } } as const;
     const jobs = [jobOf(home, { followsContext: true }), jobOf({ ...home, PROA_ENDPOINTS: "a:1" }, withVariable)];
     for (const job of jobs) {
-      for (const own of [{}, { context: "ops" }]) expect(withParentTarget(own, job).endpoints).toEqual(["b:1", "c:1"]);
+      expect(withParentTarget({}, job).endpoints).toEqual(["b:1", "c:1"]);
       expect(withParentTarget({ endpoints: ["c:1"] }, job)).toMatchObject({ endpoints: ["c:1"], space: "staging" });
     }
     expect(withParentTarget({}, jobOf(home)).endpoints).toEqual(["a:1"]);

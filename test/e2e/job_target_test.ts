@@ -14,6 +14,7 @@ test("a job follows the context, the endpoints and the space of its parent, and 
         return stdout + stderr;
       };
       const setUp = `proa context add gone -e 127.0.0.1:1; proa context add here -e ${endpoint}
+        proa context add named -e ${endpoint} --space default
         export PROA_CONTEXT=here; proa space create staging
         proa put app/where default; proa put app/where staging --space staging`;
       expect(await bash(setUp)).toBe("");
@@ -30,6 +31,7 @@ test("a job follows the context, the endpoints and the space of its parent, and 
         [`proa watch app/where --initial --count 1 ${staging} --exec '${get}'`, "staging"],
         [`proa lock a ${staging} -- ${get} --space default`, "default"],
         [`proa lock a -e ${endpoint} --space staging -- ${get} --context here --space default`, "default"],
+        [`proa context use named; proa lock a --space staging -- ${get} --context named`, "default"],
       ])
         expect((await bash(line)).trim(), line).toBe(output);
       const elsewhere = "env -u PROA_PARENT proa context use gone"; // as from another terminal
