@@ -46,6 +46,7 @@ sh "$PROA_RELEASE/install.sh" --dir "$bin"
 unset PROA_RELEASE
 export PATH="$bin:$PATH"
 proa demo up
+eval "$(proa demo env)"
 `;
 
 const directory = mkdtempSync(join(tmpdir(), "proa-quick-start-"));

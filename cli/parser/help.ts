@@ -1,5 +1,6 @@
 /** Builds help pages from the table of commands: the overview, a subject, a group or one command. Prints nothing. */
 import { unreachable } from "../../src/lib/assert.ts";
+import { loadVariablesCommand } from "../../src/lib/text/shell_quote.ts";
 import { type Command, kebabCase, type OptionSpecs } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 import { shortForms } from "./aliases.ts";
@@ -94,6 +95,7 @@ export function usageLine(command: Command): string {
 export function firstSteps(columns: number): string {
   const rows: readonly Row[] = [
     ["proa demo up", "start a cluster of three nodes on this machine"],
+    [loadVariablesCommand("proa demo env"), "select that cluster in this shell"],
     ["proa put greeting hello", "write a key; proa get greeting reads it"],
     ["proa kv apply app.yaml --prefix app/", "write a file of settings, and print its undo"],
     ["proa lock nightly -- ./job", "run a program on one host at a time"],

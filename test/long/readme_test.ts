@@ -11,6 +11,8 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const blocks = [...readFileSync(join(root, "README.md"), "utf8").matchAll(/^```(\w*)\n([^]*?)^```$/gm)];
 const textIn = (language) => blocks.flatMap(([, kind, text]) => (kind === language ? text : [])).join("");
 const script = textIn("sh");
+/** The reader may have selected a real cluster. Any command that goes there fails. */
+const otherCluster = "proa context add real -e https://127.0.0.1:1 --use; export PROA_CONTEXT=real";
 const reason = missing(["npm", "curl"]);
 
 test("every block of commands in the README can be pasted into a shell, also into zsh, where # starts no comment", () => {
@@ -23,10 +25,15 @@ test.skipIf(reason !== null)(`the README's commands succeed in order, and print 
     // All tests would run this one, so `npm test` gets a file. The demo of this test has its own ports.
     const adapted = script
       .replace(/^npm test$/m, 'cd "$OLDPWD"; npm test test/lib/quantities_test.ts')
-      .replace(/^export PATH=.*$/m, '$&; cd "$HOME"; exec 2>&1')
+      .replace(/^export PATH=.*$/m, `$&; cd "$HOME"; exec 2>&1; ${otherCluster}`)
       .replace(/^proa ui$/m, `proa ui --print\nservice=$(cut -d, -f1 "${demo.directory}/endpoints" | head -n 1)`)
       .replaceAll("127.0.0.1:5001", "$service");
-    const env = { ...demo.environment, HOME: demo.home, npm_config_update_notifier: "false" };
+    const env = {
+      ...demo.environment,
+      HOME: demo.home,
+      XDG_CONFIG_HOME: demo.home,
+      npm_config_update_notifier: "false",
+    };
     const { status, stdout, stderr } = await run("sh", ["-e", "-c", adapted], { cwd: root, env });
     expect(status, stdout + stderr).toBe(0);
     const printed = [

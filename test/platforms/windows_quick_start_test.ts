@@ -16,7 +16,8 @@ const commandsIn = (all: readonly string[]): readonly string[] =>
   all.flatMap((line) => /^(?:proa|curl|echo)\b[^|]*/.exec(line)?.[0].trim().replace("curl.exe", "curl") ?? []);
 
 test("the quick start on Windows has every command of the README's", () => {
-  expect(commandsIn(lines)).toEqual(["proa demo up", ...commandsIn(linesOf("README.md", "Quick start"))]);
+  const start = ["proa demo up", "proa demo env --shell powershell"];
+  expect(commandsIn(lines)).toEqual([...start, ...commandsIn(linesOf("README.md", "Quick start"))]);
 });
 
 test(

@@ -43,7 +43,7 @@ const foreground = command({
     { command: "proa demo --secure", description: "with TLS; commands find the certificates automatically" },
     { command: "proa demo --transport udp", description: "replicate over UDP" },
     { command: "proa demo --etcd-port 2379", description: "serve etcdctl on its default port" },
-    { command: "proa demo up && proa kv put greeting hello", description: "the same in the background" },
+    { command: "proa demo up", description: "the same in the background" },
   ],
 });
 
@@ -56,7 +56,7 @@ const up = command({
   timeLimit: "step",
   examples: [
     { command: "proa demo up --etcd-port 2379", description: "serve etcdctl on its default port" },
-    { command: "proa demo up && proa kv put greeting hello", description: "a write right after the start" },
+    { command: 'proa demo up && eval "$(proa demo env)"', description: "start the demo, and select it in this shell" },
     { command: "proa demo up --nodes 1 --dir ./one", description: "a single node with its data in ./one" },
   ],
 });

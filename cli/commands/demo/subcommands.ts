@@ -32,12 +32,16 @@ export async function showStatus({ dir }: RequestOf<"demo status">, context: Con
 export function showEnvironment({ shell, dir }: RequestOf<"demo env">, context: Context): void {
   const { cluster, file } = runningDemo(dir, context);
   const variables = clientEnvironment(cluster.layout, file);
-  context.output.result(variables, () =>
-    Object.entries(variables)
-      .map(([name, value]) => `${assignmentFormats[shell](name, value)}\n`)
-      .join(""),
-  );
+  // These variables would add the TLS, the credentials and the space of another cluster to the demo's endpoints.
+  const removed = ["PROA_CONTEXT", "PROA_CONNECTION"].filter((name) => context.env[name] !== undefined);
+  const lines = [
+    ...removed.map((name) => `${removalPrefixes[shell]}${name}\n`),
+    ...Object.entries(variables).map(([name, value]) => `${assignmentFormats[shell](name, value)}\n`),
+  ];
+  context.output.result(variables, () => lines.join(""));
 }
+
+const removalPrefixes = { sh: "unset ", fish: "set -e ", powershell: "Remove-Item Env:" } as const;
 
 /** How each shell exports a variable. A path may contain the name of a user, such as O'Brien. */
 const assignmentFormats = {
