@@ -223,6 +223,18 @@ test("a restore lets only the records that were valid in the backup renew", () =
     expect((await list()).expiring.filter(({ missed_by }) => missed_by)).toEqual([]);
   }));
 
+test("after a restore, the list shows the known expiry until it has passed, and then that of a lost renewal", () =>
+  withOwnCa(async ({ world, leader, callOn, issue, list }) => {
+    const listedExpiry = async () => Date.parse((await list()).certificates[0].expires_at);
+    await issue();
+    const known = await listedExpiry();
+    await world.sleep(dueMs);
+    await changeRecords(callOn(), [restoreMark(leader.node.records, world.wallTime())]);
+    expect(await listedExpiry()).toBe(known);
+    await world.sleep(known + 1 - world.wallTime());
+    expect(await listedExpiry()).toBeGreaterThan(world.wallTime());
+  }));
+
 test("a client that has renewed after a backup of a rotation keeps renewing", () =>
   withOwnCa(async ({ world, leader, callOn, issue, renew, rotate, endRotation, issued }) => {
     const pair = await issue();

@@ -24,7 +24,8 @@ export function certificateJson(
     name,
     issuer: renewedAt === undefined ? issuer : (cas.find(({ keyId }) => keyId === certificate.ca)?.name ?? issuer),
     node: nodeOf(certificate, context),
-    expires_at: timeOf(expiresAt && lastExpiryOf(certificate)),
+    // The bound of a restore matters only once the last known certificate has expired.
+    expires_at: timeOf(expiresAt !== undefined && expiresAt < state.now ? lastExpiryOf(certificate) : expiresAt),
     revoked_at: timeOf(revokedAt),
     ...(lifetimeMs !== undefined && { renewable: isRenewable(certificate) }),
     ...lifetimeJson(certificate),
