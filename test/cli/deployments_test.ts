@@ -161,3 +161,14 @@ test("kv apply --check undoes the deployment of a killed job, and fails if its i
       stderr: expect.stringContaining("not in effect: app/host"),
     });
   }));
+
+test.each(["", "--check true"])("no apply takes back the printed undo of kv apply %s", (options) =>
+  withDeployments(async ({ client, env, proa }) => {
+    const [program, ...words] = proaCommand;
+    const args = `kv apply - --from yaml --prefix app/ --json ${options}`.trim().split(" ");
+    const { stdout } = await run(program, [...words, ...args], { env, stdin: "host: db4\npool: 2\n" });
+    await proa(JSON.parse(stdout).undo.replace(/^proa /, ""));
+    const { conflicts } = await client.apply("app/", { host: "db4", pool: 3 }, { failOnHotfix: true });
+    expect(conflicts).toMatchObject([{ key: "host" }]);
+  }),
+);

@@ -157,7 +157,7 @@ changeTest("the log of a job that is killed during the check has the undo comman
   pipeline.write("check.sh", "kill -KILL 0");
   await pipeline.node.ok(/^undo: (.*)$/m.exec((await pipeline.job("deploy")).log)[1]);
   expect(await pipeline.values()).toEqual(production);
-  expect(await pipeline.job("plan")).toMatchObject({ status: 0 });
+  expect(await pipeline.job("plan")).toEqual(ended(6, "outside of a deployment"));
 });
 
 changeTest("the check runs under the lock, and without the key of the secrets", async (pipeline) => {

@@ -108,8 +108,7 @@ export async function undoApply(applied: Omit<ReportedApply, "report">, cause: s
     earlier === null
       ? `${subject} ${state}, although ${cause}`
       : `${subject} was undone: ${cause}. Deployment ${earlier} ${state}, although it has failed its check too`;
-  const repeat =
-    revision && kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision, "--as-deployment"]);
+  const repeat = revision && kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision]);
   return lateError(problem, error, {
     hint: error.code === "PRECONDITION_FAILED" || !repeat ? error.hintParts : ["to repeat the undo: ", repeat],
   });

@@ -30,7 +30,6 @@ interface Shown {
   readonly prefix: string;
   readonly dryRun: boolean;
   readonly values: boolean;
-  readonly check: string | undefined;
 }
 
 /** The old values that are in memory at once. */
@@ -46,8 +45,7 @@ export async function reportApply(applied: Applied, shown: Shown, context: Conte
   const counts = { added: count("added"), changed: count("changed"), deleted: count("deleted") };
   const unchanged = count("unchanged");
   const hasWritten = !dryRun && differenceCount(plan) > 0;
-  const mark = shown.check === undefined ? [] : ["--as-deployment"];
-  const revert = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision, ...mark]);
+  const revert = kvCommand("revert", { prefix }, ["--rev", revision - 1, "--until", revision]);
   const undo = hasWritten ? connectedText(revert, context) : undefined;
   warnOfLargeRevision(
     [...plan.changes, ...applied.adopted].reduce(
