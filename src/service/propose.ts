@@ -1,7 +1,7 @@
 /** The last step of a write on a node that hosts its space: the checks that need the leader's state, then the proposal. */
 import type { Rules } from "../auth/rules.ts";
 import { ByteWriter } from "../lib/bytes/byte_writer.ts";
-import { invalidRequest, proa, ProaError } from "../lib/errors.ts";
+import { invalidRequest, ProaError } from "../lib/errors.ts";
 import { mark } from "../lib/simulation.ts";
 import { type Clock, mayScan, type NodeService, type WriteOutcome, type WriteCheck } from "../store/groups/mod.ts";
 import {
@@ -27,10 +27,10 @@ import { policyLeaseMs } from "./access/freshness.ts";
 import { type GuardedWrite, LeaseGuard } from "./access/lease_guard.ts";
 import { capacityError } from "./alarms.ts";
 import { groupZero, type ServedGroup } from "./group.ts";
+import { mayExceed, quotaError } from "./quota.ts";
 import type { ServiceRequest } from "./request.ts";
 import { TypeGuard } from "./type_guard.ts";
 import { ValueWaits } from "./value_waits.ts";
-import type { Steps } from "../lib/async/steps.ts";
 
 export interface ProposerOptions {
   readonly node: NodeService;
@@ -190,8 +190,7 @@ function writeCheck({ node, group }: ServedGroup, { body, count }: ServiceReques
   const quotaBytes = group === groupZero ? 0 : (node.spaces.byId(group)?.quotaBytes ?? 0);
   const scans = mayScan(body, count);
   if (quotaBytes === 0 && !scans) return null;
-  // Commands add less than their own length.
-  const mayExceedQuota = (bytes: number): boolean => quotaBytes > 0 && node.view(group).bytes + bytes > quotaBytes;
+  const mayExceedQuota = (length: number): boolean => quotaBytes > 0 && mayExceed(quotaBytes, node.view(group), length);
   const announcedIndex = node.announcedIndex(group);
   const isBehind = (): boolean => node.view(group).appliedIndex < announcedIndex;
   if (!scans && !mayExceedQuota(body.length) && !isBehind()) return null;
@@ -211,36 +210,4 @@ function scanCostError(): ProaError {
   return new ProaError("TOO_LARGE", `Cannot run the transaction: ${reason}`, {
     hint: "give the ranges a limit, or read them outside the transaction at its revision",
   });
-}
-
-function* quotaError({ node, group }: ServedGroup, commands: Uint8Array): Steps<ProaError | null> {
-  const growth = yield* node.growthBy(group, commands);
-  const space = node.spaces.byId(group);
-  const { bytes, keptBytes } = node.view(group);
-  if (space === null || space.quotaBytes === 0 || growth <= 0 || bytes + growth <= space.quotaBytes) return null;
-  const { name, quotaBytes } = space;
-  // Commands store less than their own length. Longer commands may not fit even into an empty space.
-  const deletion = commands.length <= quotaBytes ? ["delete keys: ", proa`kv del --space ${name} KEY`, ", or "] : [];
-  const erasure = [
-    `earlier deployments and the writes between them take ${keptBytes} bytes; discard them: `,
-    proa`cluster compact --erase --space ${name}`,
-    ", or ",
-  ];
-  return new ProaError(
-    "QUOTA_EXCEEDED",
-    `Cannot write: it adds ${growth} bytes, and the space ${name} has ${bytes} of its quota of ${quotaBytes}`,
-    {
-      hint: [
-        ...(keptBytes > 0 && deletion.length > 0 ? erasure : []),
-        ...deletion,
-        "raise the quota: ",
-        proa`space set ${name} --quota ${suggestedQuota(quotaBytes, bytes + growth)}`,
-      ],
-    },
-  );
-}
-
-/** The suggested new quota: twice the current one, or more if needed. */
-function suggestedQuota(quotaBytes: number, needed: number): number {
-  return 2 * (needed > 2 * quotaBytes ? needed : quotaBytes);
 }

@@ -1,16 +1,13 @@
 /** Estimates how much commands would add to the live keys and values, so that a quota credits what they replace. */
-import { decode, encode } from "../lib/bytes/codec.ts";
+import { decode } from "../lib/bytes/codec.ts";
 import { runToEnd, type Steps } from "../lib/async/steps.ts";
-import { sameKeyType } from "../lib/documents/value_types.ts";
 import {
   CommandCursor,
   decodeLease,
   decodeOnce,
   decodeTxn,
   deploymentOperation,
-  keyBytes,
   keyText,
-  keyTypeBody,
   type Txn,
   typeChanges,
   wrappedCommand,
@@ -18,7 +15,16 @@ import {
 import { compareStrings, newOrderedKeys, noRow } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { commandCost, encodingCost } from "./work.ts";
-import { isPrefixOf } from "../lib/bytes/key_order.ts";
+
+/** What commands would add to a store. */
+export interface Growth {
+  /** Negative if the commands free space; a large negative result is only an upper bound. */
+  readonly bytes: number;
+  /** Whether they record a deployment, a rollback or a type. The result of a check adds no record. */
+  readonly addsRecords: boolean;
+  /** Whether they record a rollback, as the undo of a deployment does too. */
+  readonly isRollback: boolean;
+}
 
 /** At most this many stored keys of deleted ranges are counted. The rest are credited only after they are deleted. */
 const countedKeysMax = 1000;
@@ -27,20 +33,19 @@ const countedKeysMax = 1000;
 const stepCost = 256;
 
 /**
- * Growth in bytes, negative if the commands free space; a large negative result is only an upper bound. Assumes that
- * all conditions hold and uses the larger of a transaction's two branches, because earlier entries may still change the
- * outcome. The work is linear in the size of the commands. Entries may be applied between the steps.
+ * Assumes that all conditions hold and uses the larger of a transaction's two branches, because earlier entries may still
+ * change the outcome. The work is linear in the size of the commands. Entries may be applied between the steps.
  */
-export function* growthBy(state: StoreState, commands: Uint8Array): Steps<number> {
+export function* growthBy(state: StoreState, commands: Uint8Array): Steps<Growth> {
   const estimate = new GrowthEstimator(state, commands.length);
-  const growth = yield* estimate.ofCommands(commands);
+  const bytes = yield* estimate.ofCommands(commands);
   yield estimate.takeCost();
-  return growth;
+  return { bytes, addsRecords: estimate.addsRecords, isRollback: estimate.isRollback };
 }
 
 /** Whether the commands can add a lease or a version of a key without freeing more than they add. */
 export function addsData(state: StoreState, commands: Uint8Array): boolean {
-  return createsRecord(state, commands) && runToEnd(growthBy(state, commands)) >= 0;
+  return createsRecord(state, commands) && runToEnd(growthBy(state, commands)).bytes >= 0;
 }
 
 function createsRecord(state: StoreState, commands: Uint8Array): boolean {
@@ -62,6 +67,8 @@ function createsRecord(state: StoreState, commands: Uint8Array): boolean {
 type UndoLog = { readonly key: string; readonly size: number | undefined }[];
 
 class GrowthEstimator {
+  addsRecords = false;
+  isRollback = false;
   /** The sizes of keys after the preceding commands, in bytes; 0 means deleted. */
   private readonly sizes = new Map<string, number>();
   /** Records the changes of the branch that is being estimated. */
@@ -72,8 +79,6 @@ class GrowthEstimator {
   private storedKeysLeft = countedKeysMax;
   /** How many more keys of {@link sortedPuts} may be visited. Branches that do not count could revisit them endlessly. */
   private putKeysLeft = countedKeysMax;
-  /** The prefix of the latest deployment among the commands. */
-  private deployed: Uint8Array | null = null;
   /** The cost of the current step. */
   private cost = 0;
 
@@ -107,8 +112,7 @@ class GrowthEstimator {
     const key = command.keyText();
     const size = command.kind === "put" ? command.keyLength + command.restLength : 0;
     this.putKeysLeft += 2; // once for each branch
-    const replaced = this.resize(key, size) ?? this.storedSize(command);
-    return size - (replaced > 0 && this.staysKept(command.keyView()) ? 0 : replaced);
+    return size - (this.resize(key, size) ?? this.storedSize(command));
   }
 
   private *ofCommand(command: CommandCursor): Steps<number> {
@@ -118,13 +122,18 @@ class GrowthEstimator {
         return this.ofKey(command);
       case "deleteRange":
         return this.storedKeysLeft <= 0 ? 0 : (yield* this.ofPutsIn(command)) + this.ofStoredIn(command);
-      case "types":
-        // A deployment that only deletes keys must remain possible.
-        return decode(typeChanges, command.body()).reduce((sum, { key, type }) => {
-          this.cost++;
-          if (type === null || sameKeyType(type, this.state.keys.types.at(keyText(key)))) return sum;
-          return sum + key.length + encode(keyTypeBody, type).length;
-        }, 0);
+      case "types": {
+        const changes = decode(typeChanges, command.body());
+        this.cost += changes.length;
+        this.addsRecords ||= changes.some(({ type }) => type !== null);
+        return 0;
+      }
+      case "deployment": {
+        const { restores, subject } = decode(deploymentOperation, command.body());
+        this.addsRecords ||= restores !== 0 || subject === undefined;
+        this.isRollback ||= restores !== 0;
+        return 0;
+      }
       case "txn":
         return yield* this.ofTxn(decodeTxn(command.body()));
       case "once": {
@@ -144,10 +153,6 @@ class GrowthEstimator {
   /** Keeps the changes of the branch that adds more. */
   private *ofTxn(txn: Txn): Steps<number> {
     this.cost += commandCost + txn.compare.length;
-    if (this.state.settings.history_deployments > 0)
-      for (const branch of [txn.then, txn.else])
-        for (const operation = new CommandCursor(branch); operation.next();)
-          if (operation.kind === "deployment") this.deployed = decode(deploymentOperation, operation.body()).prefix;
     const undoElse: UndoLog = (this.undo = []);
     const otherwise = txn.else.length === 0 ? 0 : yield* this.ofCommands(txn.else);
     const redoElse: UndoLog = (this.undo = []);
@@ -181,8 +186,7 @@ class GrowthEstimator {
       const [key] = sortedPuts.from(start);
       if (key === undefined || (end !== null && key >= end)) break;
       sortedPuts.delete(key);
-      const freed = this.sizes.has(key) ? (this.resize(key, 0) ?? 0) : 0;
-      if (!this.staysKept(keyBytes(key))) growth -= freed;
+      if (this.sizes.has(key)) growth -= this.resize(key, 0) ?? 0;
       if (this.spendAndCheck(2 * commandCost)) yield this.takeCost();
     }
     return growth;
@@ -195,21 +199,12 @@ class GrowthEstimator {
     let growth = 0;
     keys.scan(range.rangeView(), (number, row) => {
       const key = keys.table.bytes(number);
-      const freed = this.resize(keyText(key), 0) ?? key.length + keys.versions.rows.length(row);
-      if (!this.staysKept(key)) growth -= freed;
+      growth -= this.resize(keyText(key), 0) ?? key.length + keys.versions.rows.length(row);
       return --this.storedKeysLeft > 0 && growth > -this.creditMax;
     });
     this.storedKeysLeft--; // an empty range counts too
     this.cost += storedKeysLeft - this.storedKeysLeft;
     return growth;
-  }
-
-  /** Whether the past of a deployed prefix keeps the value of `key` when it is replaced, so that nothing is freed. */
-  private staysKept(key: Uint8Array): boolean {
-    const { deployed } = this;
-    const { keys } = this.state;
-    const isDeployed = deployed !== null && isPrefixOf(deployed, key);
-    return (isDeployed || keys.past.covers(key)) && keys.versions.rows.lease(keys.find(key)) === 0;
   }
 
   /** Returns the previous size, if a preceding command set it. */

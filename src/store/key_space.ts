@@ -94,11 +94,6 @@ export class KeySpace {
     this.past = new Past(this, this.views);
   }
 
-  /** What a quota counts: the live keys and values, the replaced ones that deployed prefixes keep, and the types. */
-  get quotaBytes(): number {
-    return this.dataBytes + this.past.kept.replacedBytes + this.types.bytes;
-  }
-
   /** The kept versions that the history has dropped. */
   get outlasting(): Readonly<Views["outlasting"]> {
     return this.views.outlasting;

@@ -74,3 +74,4 @@ export {
 export { imageHeader, imageHeaderBytes } from "./images/mod.ts";
 export { referencesIn } from "./images/mod.ts";
 export type { Extent, LargeValues, StoredValue, ValueRepairs } from "./memory/mod.ts";
+export type { Growth } from "./growth.ts";

@@ -20,6 +20,7 @@ import type { StoreFiles } from "./store_files.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Spaces } from "./spaces.ts";
 import type { RetainedChanges } from "./views/mod.ts";
+import type { Growth } from "./growth.ts";
 
 export type { ImageSink, ImageSource, ReadStatus, ReadOptions };
 
@@ -27,7 +28,7 @@ export type { ImageSink, ImageSource, ReadStatus, ReadOptions };
 export interface StoreMemory {
   /** The live keys and their values, their types, and the compacted versions that deployed prefixes keep. */
   readonly data: number;
-  /** What a quota counts. Unlike `data`, it includes a kept value while the history has it too. */
+  /** The part of `data` that a quota counts: the live keys and values. */
   readonly quota: number;
   /** The memory that holds values, including cached ones. */
   readonly values: number;
@@ -111,10 +112,12 @@ export interface KeyValueStore {
   readonly responses: Pick<Sessions, "bytes" | "evictionToFit">;
   /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
-  /** What a quota counts: the live keys and values, their types, and {@link keptBytes}. */
+  /** What a quota counts: the live keys and values. */
   readonly dataBytes: number;
   /** The replaced keys and values that deployed prefixes keep. */
   readonly keptBytes: number;
+  /** The recorded types, with their earlier versions. */
+  readonly typeBytes: number;
   /** The field `history` of {@link memory}, which is too expensive for each request. */
   readonly historyBytes: number;
   /** The changes of keys since the store was created or loaded. For metrics only: replicas differ in them. */
@@ -136,8 +139,8 @@ export interface KeyValueStore {
   longRead(queries: Uint8Array): LongRead;
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */
   openRange(range: CursorRange, onPage: (revision: number) => void): RangeCursor | null;
-  /** How many bytes valid `commands` would add to {@link StoreMemory.data}, as the keys are now. */
-  growthBy(commands: Uint8Array): Steps<number>;
+  /** What valid `commands` would add to {@link StoreMemory.quota}, as the keys are now. */
+  growthBy(commands: Uint8Array): Steps<Growth>;
   /** How many keys the transactions in valid `commands` can visit, after other commands of `backlogBytes`. */
   scanCost(commands: Uint8Array, backlogBytes: number): Steps<number>;
   /** Whether valid `commands` would make the store grow, counting its history and leases. */

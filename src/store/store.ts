@@ -25,7 +25,7 @@ import { type CorruptValue, deleteCorruptKeys, findCorruptValues } from "./corru
 import { EntryApplier, applyToKeys, newResult, rejectAllAsOutdated } from "./entry_applier.ts";
 import { HashedVersions, ImageRestorer, ImageStream, RestoredVersions, StoreImage } from "./images/mod.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
-import { addsData, growthBy } from "./growth.ts";
+import { addsData, type Growth, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
 import type { LargeValues, ValueLoad, ValueStorage } from "./memory/mod.ts";
 import { StoreFiles } from "./store_files.ts";
@@ -171,11 +171,15 @@ export class Store implements KeyValueStore {
   }
 
   get dataBytes(): number {
-    return (this.restoring ?? this.state).keys.quotaBytes;
+    return (this.restoring ?? this.state).keys.dataBytes;
   }
 
   get keptBytes(): number {
     return this.state.keys.past.kept.replacedBytes;
+  }
+
+  get typeBytes(): number {
+    return this.state.keys.types.bytes;
   }
 
   get historyBytes(): number {
@@ -193,7 +197,7 @@ export class Store implements KeyValueStore {
     const { viewCount, viewed } = this.state.keys.viewUsage;
     return {
       data: dataBytes,
-      quota: keys.quotaBytes,
+      quota: keys.dataBytes,
       history: history.bytes,
       pinnedData: dataBytes - (large === null ? 0 : largeDataBytes) + indexBytes,
       pinnedHistory: history.bytes - (large === null ? 0 : history.largeBytes),
@@ -338,7 +342,7 @@ export class Store implements KeyValueStore {
     return addsData(this.state, commands);
   }
 
-  growthBy(commands: Uint8Array): Steps<number> {
+  growthBy(commands: Uint8Array): Steps<Growth> {
     return growthBy(this.state, commands);
   }
 

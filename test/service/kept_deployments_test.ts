@@ -14,25 +14,51 @@ async function valueAt(client, key, options) {
   return Buffer.from((await client.get(key, options)).value).toString();
 }
 
-test("kept values count against the quota at once, and the hint names the way out", () =>
+test("a quota counts neither kept deployments nor the writes between them", () =>
   inVirtualTime({ nodes: 1 }, async ({ client: root, leader }) => {
-    await root.admin.createSpace({ name: "small", quota_bytes: 3500 });
+    await root.admin.createSpace({ name: "small", quota_bytes: 1500 });
     await using client = connect({ endpoints: [leader.endpoint], space: "small" });
-    const apply = (letter) => client.apply("app/", { a: letter.repeat(1000) });
-    for (const letter of "abc") await apply(letter);
-    const error = await rejection(apply("d"));
-    expect([error.code, error.hint]).toEqual([
-      "QUOTA_EXCEEDED",
-      expect.stringContaining("2010 bytes; discard them: proa cluster compact --erase --space small"),
-    ]);
-    await client.admin.compact();
-    expect((await rejection(client.put("app/a", "d".repeat(1000)))).code).toBe("QUOTA_EXCEEDED");
-    await client.delete("app/a");
-    await client.admin.compact();
-    await client.admin.erase();
-    for (const letter of "def") await client.apply("app/", { a: letter.repeat(1000) }, { failOnHotfix: false });
-    await client.admin.changeSettings({ history_deployments: 1 });
-    await apply("g");
+    for (const letter of "abc") await client.apply("app/", { a: letter.repeat(1000) });
+    for (const letter of "def") await client.put("app/a", letter.repeat(1000));
+    await client.rollback("app/", { failOnHotfix: false });
+    expect(await valueAt(client, "app/a")).toStartWith("bbb");
+    const error = await rejection(client.put("app/b", "b".repeat(1000)));
+    expect([error.code, error.hint]).toEqual(["QUOTA_EXCEEDED", expect.not.stringContaining("--erase")]);
+  }));
+
+test("an undo and a rollback are admitted after other keys have taken the room, up to twice the quota", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client: root, leader }) => {
+    await root.admin.createSpace({ name: "small", quota_bytes: 1500 });
+    await using client = connect({ endpoints: [leader.endpoint], space: "small" });
+    await client.apply("app/", { a: "a".repeat(1400) });
+    const shrinking = await client.apply("app/", { a: "b" });
+    await client.put("other", "o".repeat(1400));
+    await shrinking.undo();
+    expect((await rejection(client.put("more", ""))).code).toBe("QUOTA_EXCEEDED");
+    await client.apply("app/", { a: "c" }, { failOnHotfix: false });
+    await root.admin.changeSpace("small", { quota_bytes: 1000 });
+    expect((await rejection(client.rollback("app/"))).code).toBe("QUOTA_EXCEEDED");
+    await root.admin.changeSpace("small", { quota_bytes: 1500 });
+    await client.rollback("app/");
+    expect(await valueAt(client, "app/a")).toStartWith("aaa");
+  }));
+
+test("a space whose kept deployments exceed their limit refuses only new deployments", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client: root, leader }) => {
+    const value = (letter) => letter.repeat(2 ** 20);
+    await root.admin.createSpace({ name: "small", quota_bytes: 2 ** 21 });
+    await using client = connect({ endpoints: [leader.endpoint], space: "small" });
+    const retire = async (prefix) => {
+      await client.apply(prefix, { a: value("a") });
+      await client.apply(prefix, { a: "" });
+    };
+    for (let count = 0; count < 130; count++) await retire(`preview${count}/`);
+    const error = await rejection(client.apply("app/", { a: 1 }));
+    expect([error.code, error.hint]).toEqual(["QUOTA_EXCEEDED", expect.stringMatching(/^raise the quota/)]);
+    await client.put("preview0/a", "by hand");
+    await client.rollback("preview1/");
+    await client.admin.changeSettings({ history_deployments: 0 });
+    await client.apply("app/", { a: 1 });
   }));
 
 test("a read by time reaches a deployment whose times are compacted", () =>

@@ -24,7 +24,7 @@ const txn = (then: readonly TestOperation[], otherwise: readonly TestOperation[]
 });
 
 const growthOf = (store: Store, commands: readonly TestCommand[]): number =>
-  runToEnd(store.growthBy(encodeCommands(commands)));
+  runToEnd(store.growthBy(encodeCommands(commands))).bytes;
 
 const id = { born: 0, session: "s", seq: 1 };
 

@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { ByteWriter, written } from "../../src/lib/bytes/byte_writer.ts";
 import { prefixEnd } from "../../src/lib/bytes/key_order.ts";
-import { runToEnd } from "../../src/lib/async/steps.ts";
 import { keyTypeOf } from "../../src/lib/documents/value_types.ts";
 import { Store } from "../../src/store/mod.ts";
 import { editLimits } from "../../src/store/past/mod.ts";
@@ -16,7 +15,6 @@ import {
   del,
   delRange,
   deploy,
-  encodeCommands,
   get,
   history,
   keysOf,
@@ -98,7 +96,7 @@ test("a busy key and a queue under the prefix cost no deployment and hide no hot
     const jobs = times(editLimits.revisionsMax, (at) => `app/jobs/${round}${1000 + at}`);
     apply(store, ...jobs.flatMap((job) => [put("app/beat", "x"), put(job, "y"), del(job)]));
     compactAll(store);
-    return [store.dataBytes, store.state.keys.table.size, store.state.keys.versions.rows.usedCount];
+    return [store.dataBytes + store.keptBytes, store.state.keys.table.size, store.state.keys.versions.rows.usedCount];
   });
   expect(sizes[2]).toEqual(sizes[0]);
   expect([valueAt(store, "app/a", 2), valueAt(store, "app/b", 2)]).toEqual(["1", "1"]);
@@ -111,7 +109,7 @@ test("leased keys under the prefix and deleted keys elsewhere leave nothing behi
   const store = new Store();
   apply(store, deploy("app/", [put("app/a", "1")]));
   compactAll(store);
-  const sizes = () => [store.dataBytes, store.memory.pinnedData, store.state.keys.table.size];
+  const sizes = () => [store.dataBytes + store.keptBytes, store.memory.pinnedData, store.state.keys.table.size];
   const before = sizes();
   apply(store, { ...put("app/lock", "x"), ttlMs: 5000 }, del("app/lock"), put("apple", "x"), del("apple"));
   compactAll(store);
@@ -242,17 +240,6 @@ test("an erasure drops the past and the types of deleted keys up to its revision
   compactAll(store);
   expect([isInImage("<three>"), lastWriteOf(store, "app/b").isDelete]).toEqual([false, true]);
   expect(deploymentsOf(store)[0].deployments.map(({ number }) => number)).toEqual([3]);
-});
-
-test("a value that a prefix keeps earns no credit from a quota, and a delete never grows", () => {
-  const store = new Store();
-  const growth = (command) => runToEnd(store.growthBy(encodeCommands([command])));
-  apply(store, put("app/a", "12345"), put("bpp/a", "12345"));
-  expect(growth(deploy("app/", [put("app/a", "67890")]))).toBe(10);
-  apply(store, deploy("app/", [put("app/a", "67890")]));
-  expect(store.dataBytes).toBe(30);
-  const commands = [put("app/a", "1"), put("bpp/a", "1"), del("app/a"), delRange("a", "c")];
-  expect(commands.map(growth)).toEqual([6, -4, 0, -10]);
 });
 
 test("a rescue gives up the past that needs a corrupt value, and deletes no intact key", () => {

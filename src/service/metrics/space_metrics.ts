@@ -168,7 +168,7 @@ const store: readonly Metric[] = [
   inEverySpace({
     name: "proa_data_bytes",
     type: "gauge",
-    help: "Size of the keys, values, types and kept deployments, which the quota limits",
+    help: "Size of the current keys and values, which the quota limits",
     read: ({ node }) => node.memory.quota,
   }),
   {

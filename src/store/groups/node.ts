@@ -5,6 +5,7 @@
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog, EventData } from "../../events/mod.ts";
 import type {
+  Growth,
   CursorRange,
   LeaseIndex,
   TypeIndex,
@@ -238,6 +239,7 @@ export class Node implements NodeService {
       level: store.level,
       bytes: store.dataBytes,
       keptBytes: store.keptBytes,
+      typeBytes: store.typeBytes,
       historyBytes: store.historyBytes,
     };
   }
@@ -246,7 +248,7 @@ export class Node implements NodeService {
     return this.groupOf(group).machine.store.scanCost(commands, backlogBytes);
   }
 
-  growthBy(group: GroupId, commands: Uint8Array): Steps<number> {
+  growthBy(group: GroupId, commands: Uint8Array): Steps<Growth> {
     return this.groupOf(group).machine.store.growthBy(commands);
   }
 

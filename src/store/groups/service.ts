@@ -2,6 +2,7 @@
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog } from "../../events/mod.ts";
 import type {
+  Growth,
   CursorRange,
   ImageSource,
   KeyValueStore,
@@ -61,8 +62,8 @@ export interface NodeService {
   lastStoredResponse(group: GroupId): number;
   /** This node's view of one group. Cheap enough to call for every response. */
   view(group: GroupId): GroupView;
-  /** How many bytes valid `commands` would add to {@link GroupView.bytes}, as far as this node has applied the log. */
-  growthBy(group: GroupId, commands: Uint8Array): Steps<number>;
+  /** What valid `commands` would add to {@link GroupView.bytes}, as far as this node has applied the log. */
+  growthBy(group: GroupId, commands: Uint8Array): Steps<Growth>;
   /** Whether the command `erase` may find something to drop. */
   hasErasableRecords(group: GroupId): boolean;
   /** How many keys the transactions in valid `commands` can visit, after other commands of `backlogBytes`. */
@@ -202,9 +203,11 @@ export interface GroupView {
   readonly level: number;
   /** The size of the versions that a compaction could drop. */
   readonly historyBytes: number;
-  /** What a quota counts, and the part of it that only the past of deployed prefixes needs. */
+  /** The live keys and values, which a quota counts. */
   readonly bytes: number;
+  /** The replaced keys and values that deployed prefixes keep, and the recorded types. */
   readonly keptBytes: number;
+  readonly typeBytes: number;
 }
 
 /** The counters and timings of one group, for `GET /metrics`. For the node's state, see status.ts. */

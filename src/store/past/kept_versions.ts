@@ -56,7 +56,7 @@ const sortedVersionsMax = 20_000;
 const noVersions: readonly KeptVersion[] = [];
 
 export class KeptVersions {
-  /** The keys and values of the versions that were replaced or deleted. A quota counts them. */
+  /** The keys and values of the versions that were replaced or deleted. */
   replacedBytes = 0;
   private count = 0;
   private nextSerial = 0;
