@@ -8,7 +8,6 @@ import {
   type MissingSpace,
   BackupEncoder,
   openRandomAccessFile,
-  BackupFile,
   unusedPath,
   dataBytesIn,
   headBytesMax,
@@ -20,7 +19,7 @@ import { AtomicFile } from "../lib/files/atomic_file.ts";
 import { isSpaceName } from "../lib/cluster/space_name.ts";
 import { orNull } from "../lib/system_errors.ts";
 import { spaceFileName } from "./backup_location.ts";
-import { rejectForeignBackup } from "./foreign_backup.ts";
+import { fateOfFile, labelText } from "./foreign_backup.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { binaryFormatOf } from "./binary_format.ts";
 import { encrypt } from "../service/backup/encryption.ts";
@@ -79,7 +78,7 @@ export async function saveToFile(
   { space: only, stream, note }: SaveOptions,
 ): Promise<SavedBackup> {
   const target = stream ?? new AtomicFile(file, { isSecret: true });
-  const output = new EncryptingOutput(target, source);
+  const output = new EncryptingOutput(target, source, { isAlone: only !== null });
   const encoder = new BackupEncoder();
   const save = async (space: string): Promise<SavedSpace> => {
     const saved = await readSpace(source, space, (bytes) => {
@@ -98,8 +97,13 @@ export async function saveToFile(
     await output.append(encoder.finish());
     await output.end();
     if (!(target instanceof AtomicFile)) return outcome;
-    rejectForeignBackup(file, outcome.saved[0].snapshot.facts, source.recipients().length > 0);
-    for (const kept of keepIfMoreComplete(file, outcome)) outcome.previous.push(kept);
+    const [first, ...others] = outcome.saved;
+    const fate = fateOfFile(file, {
+      snapshots: [first.snapshot.facts, ...others.map(({ snapshot }) => snapshot.facts)],
+      isWhole: only === null && outcome.missing.length === 0,
+      isEncrypted: source.recipients().length > 0,
+    });
+    if (fate === "keep") outcome.previous.push(linkAsOld(file));
     target.commit();
     return outcome;
   } finally {
@@ -120,7 +124,7 @@ export async function saveToDirectory(
   const save = async (space: string): Promise<SavedSpace> => {
     const target = new AtomicFile(fileOf(space), { isSecret: true });
     try {
-      const output = new EncryptingOutput(target, source);
+      const output = new EncryptingOutput(target, source, { isAlone: true });
       const saved = await readSpace(source, space, (bytes) => output.append(bytes));
       await output.end();
       target.close();
@@ -133,9 +137,12 @@ export async function saveToDirectory(
   };
   const saveAll = async (): Promise<SavedBackup> => {
     const backup = await saveSpaces(source, save, note, null);
-    for (const { space, snapshot } of backup.saved)
-      rejectForeignBackup(fileOf(space), snapshot.facts, source.recipients().length > 0);
-    return backup;
+    const isEncrypted = source.recipients().length > 0;
+    const kept = backup.saved.filter(
+      ({ space, snapshot: { facts } }) =>
+        fateOfFile(fileOf(space), { snapshots: [facts], isWhole: false, isEncrypted }) === "keep",
+    );
+    return { ...backup, previous: kept.map(({ space }) => linkAsOld(fileOf(space))) };
   };
   const outcome = await saveAll().catch((error: unknown) => {
     for (const target of complete) target.abort();
@@ -147,7 +154,7 @@ export async function saveToDirectory(
   const missing = outcome.missing.flatMap(({ space }) => (space === unlistedSpaces ? [...earlier.keys()] : space));
   // A restore would mistake a file from an earlier run for part of this backup.
   const outdated = missing.map(fileOf).filter((file) => existsSync(file));
-  const previous = outdated.map(renameToOld);
+  const previous = [...outcome.previous, ...outdated.map(renameToOld)];
   for (const [space, form] of earlier) {
     if (form === "plain" && !missing.includes(space) && source.recipients().length > 0)
       note(`proa: warning: ${fileOf(space)} is left from an earlier backup, and is not encrypted`);
@@ -225,27 +232,11 @@ async function readSpace(source: SnapshotSource, space: string, onChunk: OnChunk
   return { space, snapshot: { facts: metadataIn(head), bytes: dataBytesIn(tail) }, report };
 }
 
-/**
- * An incomplete backup must not overwrite the last copy of a space. Returns the new name of the previous file if it was
- * kept.
- */
-function keepIfMoreComplete(file: string, { saved, missing }: SavedBackup): readonly string[] {
-  if (missing.length === 0 || !existsSync(file)) return [];
-  const bytes = openRandomAccessFile(file);
-  try {
-    const isEncrypted = binaryFormatOf(bytes.read({ position: 0, length: Math.min(bytes.size, 32) })) === "age";
-    const before = isEncrypted ? null : [...new BackupFile(bytes).others.keys()];
-    if (before?.every((name) => saved.some(({ space }) => space === name)) === true) return [];
-  } catch (error) {
-    if (error instanceof CorruptError) return [];
-    throw error;
-  } finally {
-    bytes.close();
-  }
-  // A link keeps the file under its own name too, until the new one replaces it.
+/** Gives a file a second name that ends in `.old`, and returns that name. The first name stays until it is replaced. */
+function linkAsOld(file: string): string {
   const kept = unusedPath(`${realpathSync(file)}.old`);
   linkOrCopy(realpathSync(file), kept);
-  return [kept];
+  return kept;
 }
 
 /** Renames a file to a free name that ends in `.old`, and returns that name. */
@@ -257,36 +248,42 @@ function renameToOld(path: string): string {
 
 /** Encrypts what is appended if there are recipients, which it asks for at the first chunk. */
 class EncryptingOutput {
-  /** Null without recipients. */
-  private pipe:
-    | { readonly writer: WritableStreamDefaultWriter<Uint8Array>; readonly copied: Promise<void> }
-    | null
-    | undefined;
+  private recipients: readonly string[] | null = null;
+  /** The first bytes, which wait until they suffice for the label. */
+  private head = Buffer.alloc(0);
+  private pipe: { readonly writer: WritableStreamDefaultWriter<Uint8Array>; readonly copied: Promise<void> } | null =
+    null;
 
   constructor(
     private readonly target: { append(bytes: Uint8Array): void },
     private readonly source: SnapshotSource,
+    private readonly scope: { readonly isAlone: boolean },
   ) {}
 
   async append(bytes: Uint8Array): Promise<void> {
-    if (this.pipe === undefined) this.pipe = await this.open();
-    if (this.pipe === null) return this.target.append(bytes);
+    this.recipients ??= this.source.recipients();
+    if (this.recipients.length === 0) return this.target.append(bytes);
+    if (this.pipe === null) {
+      this.head = Buffer.concat([this.head, bytes]);
+      if (this.head.length >= headBytesMax) await this.open(this.recipients);
+      return;
+    }
     const { writer, copied } = this.pipe;
     await writer.write(new Uint8Array(bytes)).catch(() => copied); // `copied` has the cause
   }
 
   async end(): Promise<void> {
+    if (this.pipe === null && this.recipients?.length) await this.open(this.recipients);
     await this.pipe?.writer.close().catch(() => undefined);
     await this.pipe?.copied;
   }
 
-  private async open(): Promise<NonNullable<EncryptingOutput["pipe"]> | null> {
-    const recipients = this.source.recipients();
-    if (recipients.length === 0) return null;
+  private async open(recipients: readonly string[]): Promise<void> {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
-    const encrypted = await encrypt(readable, recipients);
+    const encrypted = await encrypt(readable, recipients, labelText(this.head, this.scope));
     const copied = encrypted.pipeTo(new WritableStream({ write: (chunk) => this.target.append(chunk) }));
     copied.catch(() => undefined); // reported by the next call
-    return { writer: writable.getWriter(), copied };
+    this.pipe = { writer: writable.getWriter(), copied };
+    await this.append(this.head);
   }
 }

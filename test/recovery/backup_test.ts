@@ -93,6 +93,64 @@ test("a partial backup keeps each encrypted file that it replaces", () =>
     expect(kept.map((path) => readFileSync(path, "utf8"))).toEqual(texts);
   }));
 
+test("a backup destroys only an earlier backup that it covers, with and without encryption", () =>
+  inTempDirectory(async (root) => {
+    const whole = { outcomes: { a: "saved" }, index: 5, space: null, facts: { lineage: "one" } };
+    const [partial, onlyDefault, onlyA] = [{ outcomes: { a: "NO_LEADER" } }, { space: "default" }, { space: "a" }];
+    for (const recipients of [[], [recipient]])
+      for (const [earlier, later, fate] of [
+        [{}, {}, "replaced"],
+        [{}, { index: 6 }, "replaced"],
+        [{}, { outcomes: {} }, "replaced"],
+        [partial, {}, "replaced"],
+        [onlyA, {}, "replaced"],
+        [onlyA, onlyA, "replaced"],
+        [onlyDefault, partial, "replaced"],
+        [{}, partial, "kept"],
+        [{}, onlyA, "kept"],
+        [{}, onlyDefault, "kept"],
+        [onlyA, onlyDefault, "kept"],
+        [onlyA, { outcomes: {} }, "kept"],
+        [{}, { index: 4 }, "kept"],
+        [{}, { facts: { lineage: "one", clusterId: "f".repeat(32) } }, "kept"],
+        [{}, { facts: { lineage: "two" } }, "DATA_FOREIGN"],
+      ]) {
+        const file = join(mkdtempSync(join(root, "run")), "backup");
+        const save = ({ outcomes, index, space, facts }) =>
+          saveToFile(
+            file,
+            { ...sourceOf(outcomes, index, facts), recipients: () => recipients },
+            { space, stream: null, note },
+          );
+        await save({ ...whole, ...earlier });
+        const before = readFileSync(file);
+        const { code, previous = [file] } = await save({ ...whole, ...later }).catch((error) => error);
+        const row = { recipients, earlier, later };
+        expect([row, code ?? (previous.length === 0 ? "replaced" : "kept")]).toEqual([row, fate]);
+        for (const path of previous) expect(readFileSync(path)).toEqual(before);
+      }
+  }));
+
+test("an encrypted file without a label is kept once", () =>
+  inTempDirectory(async (directory) => {
+    const source = { ...sourceOf({ a: "saved" }), recipients: () => [recipient] };
+    for (const name of ["backup", "a.snapshot"]) writeFileSync(join(directory, name), "age-encryption.org/v1\n");
+    for (const save of [toFile, toDirectory, toFile, toDirectory]) await save(directory, source);
+    expect(
+      readdirSync(directory)
+        .filter((name) => name.includes(".old"))
+        .sort(),
+    ).toEqual(["a.snapshot.old", "backup.old"]);
+  }));
+
+test("a backup to a directory keeps a whole backup that has the name of a space's file", () =>
+  inTempDirectory(async (directory) => {
+    await toFile(directory, sourceOf({ a: "saved" }));
+    renameSync(join(directory, "backup"), join(directory, "default.snapshot"));
+    await toDirectory(directory, sourceOf({ a: "NO_LEADER" }, 2));
+    expect(spacesIn(directory, { isOld: true })).toEqual(["a 1", "default 1"]);
+  }));
+
 test("corruption is detected in every part of a backup with several spaces", async () => {
   for (const outcomes of [{ a: "saved" }, { a: "NO_LEADER" }]) {
     const chunks: Uint8Array[] = [];

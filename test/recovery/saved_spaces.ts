@@ -18,13 +18,16 @@ export function savedSnapshot(meta = {}, facts = {}, slices: Iterable<Uint8Array
 }
 
 /** `outcomes` has "saved" for each space besides `default`, or the code of the error that interrupts its transfer. */
-export function sourceOf(outcomes: Readonly<Record<string, string>>, index = 1): SnapshotSource {
+export function sourceOf(outcomes: Readonly<Record<string, string>>, index = 1, facts = {}): SnapshotSource {
   const names = Object.keys(outcomes);
   return {
     otherSpaces: async () => names,
     recipients: () => [],
     async read(space, onChunk) {
-      const bytes = savedSnapshot({ group: names.indexOf(space) + 1, index }, { space, otherSpaces: names.length });
+      const bytes = savedSnapshot(
+        { group: names.indexOf(space) + 1, index },
+        { space, otherSpaces: names.length, ...facts },
+      );
       await onChunk(bytes.subarray(0, -7));
       if ((outcomes[space] ?? "saved") !== "saved") throw new ProaError(outcomes[space], `Cannot read ${space}`);
       await onChunk(bytes.subarray(-7));

@@ -27,7 +27,7 @@ const save = command({
   description:
     "The file holds all spaces, users and settings, with every write that was acknowledged before the call. With --space it holds that space only; PROA_SPACE and the space of a context have no effect. " +
     "A space that is unavailable is named, the others are saved, and the command exits with 3. " +
-    "FILE is replaced only after all data has arrived, matches its digest and is on disk, and only if it is empty, an unencrypted backup of this cluster, or encrypted like the new backup. " +
+    "FILE is replaced only after all data has arrived, matches its digest and is on disk. An existing FILE must be empty or a backup of this cluster, and is kept as FILE.old unless the new backup covers it. " +
     "A pipe or a device is written to directly: check the exit status before you trust the output. " +
     "--timeout limits the wait for each space and each pause, not the whole transfer. Use --consistency stale if the cluster has lost its majority. " +
     "--data reads the newest snapshot and the whole log of a stopped node, and reports how much of it is known to be committed. " +

@@ -127,9 +127,7 @@ async function saveOne(
     savedText(main, isStdout ? "" : ` to ${file}`),
     ...others.map((entry) => savedText(entry, ` of the space ${entry.space}`)),
     ...(users === undefined || users === 0 ? [] : [`saved ${users} users, their roles, and the settings`]),
-    ...backup.previous.map(
-      (path) => `kept the previous file as ${path}: it may have a space that is missing from the new file`,
-    ),
+    ...backup.previous.map((path) => `kept the previous file as ${path}: it may have data that the new file lacks`),
   ].join("\n");
   noteTotal(saved, output);
   const spaces = saved.map((entry) => ({ space: entry.space, ...fieldsOf(entry) }));

@@ -1,4 +1,5 @@
 /** Encrypts and decrypts backups in the age format (https://age-encryption.org/v1). Loads the library on first use. */
+import type * as Age from "age-encryption";
 import { invalidRequestTo, ProaError } from "../../lib/errors.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { Readable } from "node:stream";
@@ -7,6 +8,8 @@ import { publicKeysIn } from "../../lib/cluster/cluster_settings.ts";
 type Bytes = ReadableStream<Uint8Array>;
 
 const recipientsMax = 16;
+/** The type of the stanza that holds a label. Readers of age skip a stanza of an unknown type. */
+const labelStanza = "proa-backup";
 const identityHint = "pass the secret key to backup info or backup restore with --identity FILE";
 const keyHint = "create a key with age-keygen -o identity.txt, which prints the public key";
 
@@ -41,16 +44,36 @@ function rejectMixedKinds(recipients: readonly string[]): void {
   throw invalid("the recipients mix post-quantum keys (age1pq1, age1tagpq1) and classic keys");
 }
 
-/** Returns `plain` itself if there are no recipients. `size` maps the length of the input to that of the output. */
+/**
+ * Returns `plain` itself if there are no recipients. `size` maps the length of the input to that of the output. `label` is
+ * not encrypted, so that {@link labelIn} needs no key.
+ */
 export async function encrypt(
   plain: Bytes,
   recipients: readonly string[],
+  label?: string,
 ): Promise<Bytes & { readonly size: (plainBytes: number) => number }> {
   if (recipients.length === 0) return Object.assign(plain, { size: (plainBytes: number) => plainBytes });
   rejectMixedKinds(recipients); // Compatibility (0.7.0): it accepts and stores such a list
-  const encrypter = new (await import("age-encryption")).Encrypter();
+  const { Encrypter, Stanza } = await import("age-encryption");
+  const encrypter = new Encrypter();
   for (const recipient of recipients) encrypter.addRecipient(recipient);
+  if (label !== undefined) prependStanza(encrypter, new Stanza([labelStanza], new TextEncoder().encode(label)));
   return encrypter.encrypt(plain);
+}
+
+/** The library takes a recipient without a classic key for a post-quantum key, so the stanza must come from a real recipient. */
+function prependStanza(encrypter: Age.Encrypter, stanza: Age.Stanza): void {
+  const { recipients } = encrypter as unknown as { readonly recipients: [Age.Recipient] };
+  const [first] = recipients;
+  recipients[0] = { wrapFileKey: async (fileKey) => [stanza, ...(await first.wrapFileKey(fileKey))] };
+}
+
+/** The label of the encrypted file that begins with `head`, or null. It is not authenticated. */
+export function labelIn(head: Uint8Array): Uint8Array | null {
+  const pattern = new RegExp(`^.*\\n-> ${labelStanza}\\n([A-Za-z0-9+/\\n]*)-> `);
+  const body = pattern.exec(Buffer.from(head).toString("latin1"))?.[1];
+  return body === undefined ? null : Buffer.from(body, "base64");
 }
 
 export function requireIdentity(identities: readonly string[], file: string): void {
