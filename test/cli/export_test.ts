@@ -1,6 +1,8 @@
 /** `proa kv export` and `proa kv import` against real nodes: binary data, a single revision and truncated input. */
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import * as fc from "fast-check";
 import { exportText } from "../../cli/export/formats.ts";
 import { readYaml } from "../../cli/import/yaml_pairs.ts";
@@ -8,6 +10,7 @@ import type { Client } from "../../src/mod.ts";
 import { proa } from "./in_process.ts";
 import { jsonObject, proaCommand } from "./proa.ts";
 import { run, type Finished } from "../helpers/run.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { quoteWord } from "../../src/lib/text/shell_quote.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
@@ -225,6 +228,28 @@ test.skipIf(noTerminal !== null)(`export escapes control characters only on a te
     expect((await kv(["export", "--format", "env", "--prefix", "a/"])).stdout).toBe(`A='${value}'\n`);
   }),
 );
+
+test("an export replaces only an empty file, or a file of its format", () =>
+  inTempDirectory((directory) =>
+    withNode(async (kv, client, env) => {
+      await client.put("a", "1");
+      const [backup, identity, certificate] = ["backup", "identity.txt", "ca.key"].map((name) => join(directory, name));
+      await proa(["backup", "save", backup], { env });
+      writeFileSync(identity, "# public key: age1\nAGE-SECRET-KEY-1\n");
+      writeFileSync(certificate, "-----BEGIN PRIVATE KEY-----\nAA==\n");
+      for (const format of ["jsonl", "json", "yaml", "env"]) {
+        const statusOf = async (path: string) => (await kv(["export", path, "--format", format])).status;
+        for (const path of [backup, identity, certificate]) {
+          const before = readFileSync(path);
+          expect([format, path, await statusOf(path), readFileSync(path)]).toEqual([format, path, 6, before]);
+        }
+        const [unnamed, named] = [join(directory, format), join(directory, `app.${format}`)];
+        writeFileSync(unnamed, "");
+        writeFileSync(named, "a broken edit");
+        for (const path of [unnamed, unnamed, named]) expect([path, await statusOf(path)]).toEqual([path, 0]);
+      }
+    }),
+  ));
 
 test("an import restores the YAML of plain names and single lines", async () => {
   const words = fc.constantFrom(..."a 0 7 1.10 0x1F 0o7 1e3 1_0 null true No y 2027-01-09 _ __proto__ kind".split(" "));

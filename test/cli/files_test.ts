@@ -98,14 +98,14 @@ test("certificates are written all or none, and never over the files of their CA
 
 test("exports go to descriptors and pipes without replacing them, and a failed export leaves nothing", () =>
   withHomeAndNode(async (HOME, endpoint) => {
-    const script = `p put a/x 1; echo first >log; p kv export /dev/stdout --prefix a/ --format env >>log; cat log
+    const script = `p put a/x 1; echo first >log.jsonl; p kv export /dev/stdout --prefix a/ --format env >>log.jsonl; cat log.jsonl
         mkfifo pipe; cat pipe & p kv export pipe --prefix a/ --format env; wait
         p context export /dev/stderr 2>saved; ls -l saved | cut -c 1-10; grep -c proa-connection saved
         head -c 9000 /dev/zero | p put a/y -; mkdir empty
-        (trap '' XFSZ; ulimit -f 4; for to in new/ empty log; do p kv export $to --prefix a/ 2>&1 | grep -o EFBIG; done)
-        ls -A . empty; cat log`;
+        (trap '' XFSZ; ulimit -f 4; for to in new/ empty log.jsonl; do p kv export $to --prefix a/ 2>&1 | grep -o EFBIG; done)
+        ls -A . empty; cat log.jsonl`;
     expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split(/\n+/).join(" ")).toBe(
-      "first x=1 x=1 -rw------- 1 EFBIG EFBIG EFBIG .: empty log pipe saved empty: first x=1 ",
+      "first x=1 x=1 -rw------- 1 EFBIG EFBIG EFBIG .: empty log.jsonl pipe saved empty: first x=1 ",
     );
   }));
 

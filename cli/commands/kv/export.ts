@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Context } from "../../context.ts";
 import { documentTooLarge, exportDirectory, exportText, type ExportItem } from "../../export/formats.ts";
+import { rejectOtherFile } from "../../export/replaced_file.ts";
 import { documentBytesMax } from "../../import/documents.ts";
 import { formatOfFileName } from "../../import/detection.ts";
 import { AtomicFile } from "../../../src/lib/files/atomic_file.ts";
@@ -43,7 +44,7 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const file =
     path === "-" || format === "dir"
       ? null
-      : ((await OutputStream.open(path, context.deadline, { isText: true })) ?? new AtomicFile(path));
+      : ((await OutputStream.open(path, context.deadline, { isText: true })) ?? openFile(path, format));
   const write = (text: string): void => (file === null ? print(text, format, context) : file.append(Buffer.from(text)));
   using client = libraryClient(context);
   const revision = request.rev ?? (await client.revision());
@@ -77,6 +78,11 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   if (locks > 0) context.output.note(`omitted ${locks} keys of locks`);
   if (omitted > 0) context.output.note(`omitted ${omitted} keys that are named by their lease; jsonl can hold them`);
   if (leased > omitted) context.output.note(`${leased - omitted} keys have a lease, so an import skips them`);
+}
+
+function openFile(path: string, format: Exclude<Format, "dir">): AtomicFile {
+  rejectOtherFile(path, format);
+  return new AtomicFile(path);
 }
 
 /** A terminal would interpret the control characters in keys and values. */

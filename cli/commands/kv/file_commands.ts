@@ -17,7 +17,12 @@ const exportKeys = command({
     "Reads all keys at one revision, without history, leases or locks. The default format, jsonl, holds any " +
     "bytes and ends with a key count, so an import detects truncation. The other formats omit --prefix from the " +
     "names, and fail with the name of a key that they cannot hold. JSON and YAML have the types that an apply has recorded.",
-  args: { path: optional(pathText, "the file or directory to write; default: stdout") },
+  args: {
+    path: optional(
+      pathText,
+      "the file or directory to write; an existing file must be empty or have the same format; default: stdout",
+    ),
+  },
   options: {
     format: option("format", choice("jsonl", "json", "yaml", "env", "dir"), "jsonl, json, yaml, env or dir", {
       defaultText: "by the path's extension, else jsonl",
