@@ -1,6 +1,7 @@
 /** Connecting from another machine with `proa context export` and `import`, and the grants that denials suggest there. */
 import { expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { type EmbeddedHost, staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
 import { type Host, pki } from "./host.ts";
@@ -116,6 +117,27 @@ test(
   }),
 );
 
+test(
+  "a command makes the file of a redirection private if it prints credentials",
+  withEmbeddedHosts(async (a) => {
+    await a.init();
+    await a.ok("echo correct-horse-battery | proa user add ada");
+    const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
+    for (const [line, mode] of [
+      ["proa context export >file", 0o600],
+      ["proa backup save - >file", 0o600],
+      ["proa backup save /dev/fd/3 3>file", 0o600],
+      ["proa token create >file", 0o600],
+      ["PROA_PASSWORD=correct-horse-battery proa auth token --user ada >file", 0o600],
+      [`proa backup save - --recipient ${recipient} >file`, 0o644],
+      ["proa token ls >file", 0o644],
+    ] as const) {
+      await a.ok(`rm -f file; umask 022; ${line}`);
+      expect([line, statSync(join(a.home, "file")).mode & 0o777]).toEqual([line, mode]);
+    }
+  }),
+);
+
 const noOtherUser = missing(["setpriv"], { root: true });
 
 test.skipIf(noOtherUser !== null)(
@@ -125,6 +147,8 @@ test.skipIf(noOtherUser !== null)(
     await a.ok("install -m 666 -o 65534 /dev/null shared.json");
     // Without this capability, root cannot restrict the file of another user.
     await a.fails("setpriv --bounding-set -fowner proa context export >shared.json", 2, "other users can read");
+    await a.fails("setpriv --bounding-set -fowner proa backup save - >shared.json", 2, "other users can read");
+    await a.fails("setpriv --bounding-set -fowner proa token create >shared.json", 2, "other users can read");
     expect(await a.ok("cat shared.json")).toBe("");
     expect((await a.admin.certificates()).certificates.filter(({ node }) => node === null)).toEqual([]);
   }),

@@ -3,6 +3,7 @@ import type { Context } from "../../context.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { adminOf } from "../../client/admin.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
+import { requirePrivateOutput } from "../../output/private_output.ts";
 import type { RequestOf } from "../index.ts";
 import { durationText } from "../../../src/lib/time/duration.ts";
 import { signedInUser } from "../../client/contexts.ts";
@@ -44,6 +45,7 @@ export async function token({ ttl }: RequestOf<"auth token">, context: Context):
     });
   if (userArgument === null)
     throw new ProaError("USAGE", "Cannot sign in: no user was given", { hint: proa`auth token --user NAME` });
+  requirePrivateOutput("sign in", context.output);
   const { user = "", password = "" } = givenCredentials(signedInUser(context), {});
   const body = { user, password, ...(ttl !== undefined && { ttl: durationText(ttl) }) };
   const response = await adminOf(context).signIn(body);

@@ -2,6 +2,7 @@
 import { dirname, join } from "node:path";
 import type { Context } from "../../context.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
+import { requirePrivateOutput } from "../../output/private_output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { clusterSource } from "../../../src/recovery/cluster_source.ts";
 import { sizeText, snapshotInfo } from "./metadata.ts";
@@ -112,7 +113,7 @@ async function saveOne(
   const stream = await OutputStream.open(file, deadline);
   const backup = await saveToFile(file, source, {
     space: explicitSpace ?? null,
-    stream,
+    stream: stream && privateUnlessEncrypted(stream, source, output),
     note: (text) => output.note(text),
   }).finally(() => stream?.close());
   const {
@@ -134,6 +135,23 @@ async function saveOne(
   if (isStdout) output.note(text);
   else output.confirmation({ file, ...fieldsOf(main), spaces, missing, user_count: users, previous }, text);
   return backup;
+}
+
+/** A backup holds the CA key. The source knows its recipients only at the first chunk. */
+function privateUnlessEncrypted(
+  stream: OutputStream,
+  source: SnapshotSource,
+  output: Context["output"],
+): Pick<OutputStream, "append"> {
+  let isFirst = true;
+  return {
+    append(bytes) {
+      if (isFirst && source.recipients().length === 0)
+        requirePrivateOutput("save an unencrypted backup", output, stream.descriptor);
+      isFirst = false;
+      stream.append(bytes);
+    },
+  };
 }
 
 /** The line with the name of the file counts only `default`, which misleads if most data is in other spaces. */

@@ -1,11 +1,11 @@
 /** Where `proa context export` writes. The target is opened first, so that a refused output costs no certificate. */
-import { existsSync, fchmodSync, fstatSync } from "node:fs";
+import { existsSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { out, stdoutReader } from "../../output/output.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
+import { requirePrivateOutput, restrictOutput } from "../../output/private_output.ts";
 import { AtomicFile } from "../../../src/lib/files/atomic_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { orNull } from "../../../src/lib/system_errors.ts";
 
 export interface ExportTarget extends Disposable {
   /** False for stdout, a pipe or a device. */
@@ -22,7 +22,8 @@ export async function openTarget(
 ): Promise<ExportTarget> {
   const stream = namesStdout(path) ? null : await OutputStream.open(path, deadline, { isText: true });
   if (stream === null && !namesStdout(path)) return openFile(path, replace);
-  if (!restrict(stream?.descriptor ?? 1) && isSecret) rejectExposure(output);
+  if (isSecret) requirePrivateOutput("export credentials", output, stream?.descriptor);
+  else restrictOutput(stream?.descriptor);
   return {
     isFile: false,
     write: (text) => (stream === null ? writeStdout(text) : stream.append(Buffer.from(text))),
@@ -54,23 +55,4 @@ function writeStdout(text: string): void {
   } finally {
     stdoutReader.onClosed = onClosed;
   }
-}
-
-/** A shell usually creates the target of a redirection readable for all users. Returns false if it stays so. */
-function restrict(descriptor: number): boolean {
-  const status = fstatSync(descriptor);
-  if (process.platform === "win32") return !status.isFile(); // the file keeps the ACL of its directory
-  // Under sudo, the file belongs to another user.
-  return !status.isFile() || (status.mode & 0o077) === 0 || orNull(() => fchmodSync(descriptor, 0o600)) !== null;
-}
-
-/** Windows does not show who may read the file. */
-function rejectExposure(output: Context["output"]): void {
-  if (process.platform === "win32")
-    return output.note(
-      "proa: warning: other users may be able to read the output file; name the file as an argument to make it private",
-    );
-  throw new ProaError("USAGE", "Cannot export credentials: other users can read the output file", {
-    hint: "restrict the file with chmod 600, and repeat the command",
-  });
 }

@@ -29,6 +29,7 @@ import { readPemFile } from "../../../src/net/tls/pem.ts";
 import { readClusterKey } from "../../../src/transport/mod.ts";
 import { descriptorNamedBy } from "../../../src/runtime/descriptor_path.ts";
 import { descriptorAt } from "../../../src/runtime/inherited_output.ts";
+import { restrictOutput } from "../../output/private_output.ts";
 import { queueOutput } from "../../output/queued_output.ts";
 
 const timeoutMsDefault = 60_000;
@@ -76,6 +77,7 @@ export async function startDetached(values: NodeValues, inherited: string, conte
 
   const { report, exit, signal } = state;
   const { invitation, isReady = false, isRemoved = false } = report;
+  if (invitation !== undefined) restrictOutput();
   const joinText = invitation === undefined ? "" : invitationText(invitation, ["--detach"]);
   assert(child.pid !== undefined, "started process without an id");
   const spawned = { pid: child.pid };

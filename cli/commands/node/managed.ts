@@ -1,6 +1,7 @@
 /** The command line's part of `--init` and of joining with a token: the token's sources, the output and the context. */
 import { readFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
+import { restrictOutput } from "../../output/private_output.ts";
 import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts";
 import { type Contexts, type SavedContext, withContext } from "../../../src/client/contexts.ts";
 import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
@@ -41,8 +42,9 @@ export function managedOptions(
       logger.log("info", "cluster initialized with TLS and users", { token_id: id });
       if (caFingerprint === null) return; // the operator has the pre-shared token already
       const invitation = { token: text, token_id: id, endpoint };
-      if (flags.tellParent) flags.tellParent({ invitation });
-      else output.result(invitation, () => invitationText(invitation, []));
+      if (flags.tellParent) return flags.tellParent({ invitation });
+      restrictOutput();
+      output.result(invitation, () => invitationText(invitation, []));
     },
     onRemoved: () => flags.tellParent?.({ isRemoved: true }),
     onAdministrator(access) {

@@ -3,6 +3,7 @@ import { type JoinToken, parseJoinToken } from "../../../src/auth/join_token.ts"
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { readText } from "../../input/text_file.ts";
+import { requirePrivateOutput } from "../../output/private_output.ts";
 import { table } from "../../output/table.ts";
 import { adminOf } from "../../client/admin.ts";
 import type { RequestOf } from "../index.ts";
@@ -11,6 +12,7 @@ import { readOnce } from "../../../src/lib/files/pipes.ts";
 
 export async function create({ ttl, fromFile }: RequestOf<"token create">, context: Context): Promise<void> {
   const body = { ttl_ms: ttl, ...(fromFile !== undefined && { token: readTokenFile(fromFile).text }) };
+  if (fromFile === undefined) requirePrivateOutput("create a join token", context.output);
   const created = await adminOf(context).createJoinToken(body);
   if (fromFile === undefined) context.output.result(created, () => `${created.token}\n`);
   else context.output.confirmation(created, `ok registered join token ${created.id}`);

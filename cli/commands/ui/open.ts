@@ -12,6 +12,7 @@ import { exchange } from "../../../src/client/http/exchange.ts";
 import type { Authentication } from "../../../src/client/credentials.ts";
 import { isOtherCluster } from "../../../src/client/history_pin.ts";
 import { ensureSecret } from "../../../src/demo/fault_files.ts";
+import { restrictOutput } from "../../output/private_output.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { isTypedCommand } from "../../input/typed_command.ts";
 import { openInBrowser } from "./browser.ts";
@@ -68,6 +69,7 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
       ? await demoDashboardUrl(demo, service, space)
       : await dashboardUrl(service, { security, space });
   const isOpened = !print && (await openInBrowser(url, context.env));
+  if (new URL(url).hash !== "") restrictOutput(); // the secret of a demo
   context.output.result({ url, opened: isOpened }, () => `${url}\n`);
   if (!print && !isOpened) context.output.note("no browser found; open the URL manually");
 }

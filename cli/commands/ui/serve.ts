@@ -3,6 +3,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Context } from "../../context.ts";
+import { restrictOutput } from "../../output/private_output.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { firstStopSignal } from "../../process/stop_signals.ts";
 import { ownCertificateOf } from "../doctor/examination.ts";
@@ -56,6 +57,7 @@ export async function serveDashboard(
     const url = gateway.newSignInUrl(query);
     redirect = !print && hasBrowser(env) ? writeRedirect(url) : null;
     const isOpened = redirect !== null && (await openInBrowser(redirect.url, env));
+    restrictOutput(); // the URL signs a browser in
     output.result({ url, opened: isOpened }, () => `${url}\n`);
     output.note(
       `${isOpened ? "if no browser opens, open" : "open"} this link; it works once. Ctrl-C stops the dashboard`,
