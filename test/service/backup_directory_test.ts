@@ -97,6 +97,33 @@ test.skipIf(reason !== null)(`backup save fails while a file system of fstab is 
   ),
 );
 
+const noChattr = missing(["chattr"], { root: true });
+
+test.skipIf(noChattr !== null)(`a backup that cannot be deleted does not stop the pruning${leftOut(noChattr)}`, () =>
+  inTempDirectory((directory) =>
+    withSingleNode(async ({ client: { admin } }) => {
+      const backups = () =>
+        readdirSync(directory)
+          .filter((name) => name.endsWith(".snapshot"))
+          .sort();
+      await admin.changeSettings({ backup_to: directory, backup_recipients: "none", backup_interval: "1s" });
+      await until(() => backups().length >= 3);
+      const [oldest, between, newest] = backups();
+      // The files on both sides are locked, so that the order of the deletions does not matter.
+      const locked = [oldest, newest].map((name) => join(directory, name));
+      if ((await run("chattr", ["+i", ...locked])).status !== 0) return; // the file system lacks the attribute
+      try {
+        await until(() => backups().length > 3);
+        await admin.changeSettings({ backup_keep: 1, backup_keep_daily: 0, backup_keep_weekly: 0 });
+        await until(() => !backups().includes(between));
+        await until(async () => (await admin.backupStatus()).error?.includes("EPERM") === true);
+      } finally {
+        await run("chattr", ["-i", ...locked]);
+      }
+    }),
+  ),
+);
+
 test("a repeated setting does not accept another directory, but a stop of the schedule does", () =>
   inTempDirectory((directory) =>
     withSingleNode(async ({ client: { admin } }) => {

@@ -246,8 +246,8 @@ export class BackupRun {
     for (const { name } of this.selectExpired(own)) {
       if (!this.isCurrent || isProtected(name)) continue;
       await target.remove(name).catch((error: unknown) => {
-        // A denial may concern only this file, as under Object Lock.
-        if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
+        // These may concern only this file, as under Object Lock. An unreachable target would delay each further file.
+        if (!(error instanceof ProaError) || !["FORBIDDEN", "LOCAL_RESOURCE"].includes(error.code)) throw error;
         failures.push(error);
       });
     }

@@ -1,6 +1,6 @@
 /** Stores backups in a directory. All I/O is asynchronous, so a hanging network mount does not stall the node. */
 import { createReadStream } from "node:fs";
-import { mkdir, readdir, realpath, rm, stat, statfs } from "node:fs/promises";
+import { mkdir, readdir, realpath, stat, statfs, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { BackupTarget, DirectoryHistory, DirectoryIdentity, TargetOptions, StoredFile } from "./target.ts";
 import { requireMounted } from "../../host/mounts.ts";
@@ -79,7 +79,10 @@ export class DirectoryTarget implements BackupTarget {
   }
 
   remove(name: string): Promise<void> {
-    return rm(this.addressOf(name), { force: true }).catch(this.fail);
+    // The `rm` of Bun reports EPERM as EFAULT.
+    return unlink(this.addressOf(name)).catch((error: unknown) =>
+      hasCode(error, "ENOENT") ? undefined : this.fail(error),
+    );
   }
 
   async removeUnfinished(isAbandoned: (name: string) => boolean): Promise<void> {
