@@ -51,6 +51,17 @@ test(
 );
 
 test(
+  "a detached start drops a setting only on request",
+  withEmbeddedHosts(async (a) => {
+    const start = `proa node start --data n --advertise ${a.at} --detach`;
+    const run = (flags: string) => a.ok(`${start} ${flags} && proa node stop --data n`);
+    await run("--no-ui");
+    for (const flags of ["", "--log-level debug"]) await a.fails(`${start} ${flags}`, 2, "of the last start: --no-ui");
+    for (const flags of ["--no-ui --log-level debug", "--reset-settings", ""]) await run(flags);
+  }),
+);
+
+test(
   "a restart says which settings it cannot repeat: those without a record, those of proa etcd, and a key from a pipe",
   withEmbeddedHosts(async (a) => {
     await a.embed(`--data ~/n --advertise ${a.at}`);

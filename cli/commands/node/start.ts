@@ -48,6 +48,7 @@ async function startNodeIn(
   const last = data === null || options.etcd !== undefined ? null : lastStartOf(data, given);
   const { sources, ...memo } = await combineStarts(given, data ?? "", last);
   rejectMissingConfig(memo);
+  if (detaches && own.existing !== true && memo.dropped !== "") throw droppedSettingsError(memo.dropped);
   const atStart = valuesOf(sourcedSettings(sources));
   const values = resolveNode({
     ...sources,
@@ -84,6 +85,16 @@ async function startNodeIn(
     },
     context,
   );
+}
+
+/**
+ * A container or a service manager runs the node in the foreground, and states all settings, so a removed setting must take
+ * effect there. A detached start has no such definition from which a lost setting would return.
+ */
+function droppedSettingsError(dropped: string): ProaError {
+  return new ProaError("USAGE", `This start omits settings of the last start: ${dropped}`, {
+    hint: "add --existing to keep them, or --reset-settings to drop them",
+  });
 }
 
 /** The parser is large, so it is loaded only if there is a configuration file. */

@@ -207,7 +207,8 @@ step_repeat_first_start() {
   ! is_running "$host" && has_quorum "$host" && ((${#records[@]} > 0)) || return 0
   [[ ${first_flags[$host]} != *--join* || -d ${data[$host]} ]] || return 0
   forget_settings
-  proa node start ${first_flags[$host]}
+  proa node start ${first_flags[$host]} && return 0
+  [[ ${trouble[$host]} == *'--reset-settings to drop them'* ]] && proa node start ${first_flags[$host]} --reset-settings
 }
 
 step_add_host() {
