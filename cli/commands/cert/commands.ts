@@ -149,7 +149,7 @@ const rotate = command({
   summary: "Replace the CA of a running cluster that was created with --init",
   description:
     "All nodes get new keys and certificates while they serve, and each client renews its certificate when it next connects. " +
-    "The old CA ends by itself once each listed certificate has been renewed, revoked or has expired. Join tokens and access tokens end at the start, and passwords stay valid. Unlisted clients need the new ca.crt, so --overlap is required if a user has a password. " +
+    "The old CA ends by itself once each listed certificate has been renewed, revoked or has expired. Join tokens and access tokens end at the start, and passwords stay valid. A certificate counts as renewed once its contexts have renewed it, so a CI secret needs an export of its own. Unlisted clients need the new ca.crt, so --overlap is required if a user has a password. " +
     "The command names the clients that hold up the end, or waits for the end if there are none. During a rotation, it continues that rotation, and only --overlap changes a deadline. " +
     "After a rotation, it changes nothing and exits with 6, unless a member has left, the cluster was restored, or --replace names the CA. --timeout defaults to 1m.",
   options: {
@@ -168,7 +168,7 @@ const rotate = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa cert rotate", description: "after a host was removed; locks out no listed client" },
+    { command: "proa cert rotate", description: "after a host was removed" },
     { command: "proa cert rotate --overlap 24h", description: "with a deadline" },
     {
       command: "proa cert rotate --replace 3f9a61c07be2d458 --overlap 0",
