@@ -6,7 +6,7 @@ const words = { env, file: "test/long/generated/jobs_test.ts", title: "a program
 const periods = { ...words, title: "jobs that share locks" };
 const files = { env, file: "test/long/generated/written_files_test.ts", title: "a directory without a reload" };
 const retries = { ...files, title: "a directory with retries" };
-const roundTrips = { env, file: "test/long/generated/round_trips_test.ts", title: "keys survive a delete" };
+const roundTrips = { env, file: "test/long/generated/round_trips_test.ts", title: "keys survive an export as" };
 const settings = { ...roundTrips, title: "piped settings" };
 
 function edge(name: string, scenario: Scenario, ...edits: readonly Edit[]): Mutant {
@@ -83,9 +83,9 @@ export const jobMutants: readonly Mutant[] = [
     find: "toml.pairs.every((pair) => ini.has(textOf(pair)))",
     replace: "true",
   }),
-  edge("exports and range deletes skip registered services", roundTrips, {
+  edge("exports skip registered services", roundTrips, {
     file: "src/client/leases/protected_keys.ts",
-    find: "/^[\\w-]*$/.test(utf8.decode(item.value))",
+    find: "(item.value?.length ?? 0) === 0",
     replace: "true",
   }),
 ];

@@ -14,8 +14,8 @@ const samples: Record<KeyKind, readonly ReturnType<typeof itemOf>[]> = {
   leased: [itemOf("app/port", lease), itemOf("worker/1", 1), itemOf("job/123456789abc", 7)],
   proa_lock: [itemOf("/proa/lock/job/7", 7, "{}"), itemOf("/proa/lock/job/7", 0), itemOf("/proa/lock/job", 7)],
   period_record: [itemOf("/proa/lock/job", 0, "{}")],
-  etcd_lock: [itemOf("job/123456789abc", lease), itemOf("job/123456789abc", lease, "host-a")],
-  etcd_service: [itemOf("web/123456789abc", lease, "10.0.0.1:80")],
+  etcd_lock: [itemOf("job/123456789abc", lease)],
+  etcd_announcement: [itemOf("job/123456789abc", lease, "host-a"), itemOf("web/123456789abc", lease, "10.0.0.1:80")],
   padded_id: [itemOf("job/0000123456789abc", lease), itemOf("web/0000123456789abc", lease, "10.0.0.1:80")],
 };
 
@@ -28,7 +28,7 @@ test("a registered service counts as an etcd lock until its value is known", () 
 });
 
 test("an import with --delete keeps every key that an export omits, and an import writes none of them", () => {
-  const widening: KeyPolicy[] = ["del", "revert_of_delete", "export", "import_delete", "import", "apply"];
+  const widening: KeyPolicy[] = ["export", "import_delete", "import", "apply"];
   const protectedBy = (policy: KeyPolicy): string[] =>
     Object.entries(samples).flatMap(([kind, [item]]) => (isProtected(policy, item) ? kind : []));
   const added = widening.map((policy, at) => {
@@ -36,5 +36,10 @@ test("an import with --delete keeps every key that an export omits, and an impor
     expect(protectedBy(policy)).toEqual(expect.arrayContaining(narrower));
     return protectedBy(policy).filter((kind) => !narrower.includes(kind));
   });
-  expect(added).toEqual([["etcd_lock"], ["proa_lock"], ["period_record"], ["etcd_service"], ["padded_id"], ["leased"]]);
+  expect(added).toEqual([
+    ["proa_lock", "period_record", "etcd_lock"],
+    ["etcd_announcement"],
+    ["padded_id"],
+    ["leased"],
+  ]);
 });

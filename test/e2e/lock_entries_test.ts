@@ -34,6 +34,8 @@ interface Scene extends TestNode {
 
 const ordinary = ["jobs/plain", "worker/1"];
 const [etcdEntries, proaEntries] = [5, 4];
+/** The entries of etcd that have a value. */
+const candidates = 2;
 const allEntries = etcdEntries + proaEntries;
 /** An ID as etcd chooses it, which proa stores under another ID. */
 const longId = 0x694d_7a1b_2c3d_4e5fn;
@@ -102,6 +104,11 @@ async function takeLocks({ client, start, call, entries }: Scene, usesEtcdctl: b
   await until("every client is in its queue", async () => (await entries()).length === allEntries);
 }
 
+async function deleteCandidates({ proa }: Scene): Promise<void> {
+  for (const key of ["jobs/campaign/-1388", `jobs/elect/${(longId - 3n).toString(16)}`])
+    expect(await proa(`proa del ${key} -q`)).toBe("");
+}
+
 async function putOnLease(call: Scene["call"], key: string, value: string, id: bigint): Promise<void> {
   await call("lease/grant", { ID: String(id), TTL: 600 });
   await call("kv/put", { key: btoa(key), value: btoa(value), lease: String(id) });
@@ -119,9 +126,9 @@ lockTest("an export omits the keys of locks, and reports leases that its format 
   const revision = await client.revision();
   for (const path of ["a.jsonl", "a.json", "a.yaml", "a/"]) {
     const said = await proa(`proa kv export ${path}`);
-    expect(said).toContain("exported 2 keys");
-    expect(said).toContain(`omitted ${allEntries + 1} keys of locks`);
-    expect(said.includes("1 keys have a lease")).toBe(path !== "a.jsonl");
+    expect(said).toContain(`exported ${2 + candidates} keys`);
+    expect(said).toContain(`omitted ${allEntries - candidates + 1} keys of locks`);
+    expect(said.includes(`${1 + candidates} keys have a lease`)).toBe(path !== "a.jsonl");
   }
   expect(await proa("proa kv export --prefix jobs/ --format env -q")).toBe("plain=1\n");
   await client.deleteRange({});
@@ -222,6 +229,7 @@ lockTest("a revert neither deletes a live entry nor restores a released entry", 
 
 lockTest("a range delete keeps the entries of etcd, and names the locks of proa that it ends", async (scene) => {
   const { client, proa, entries } = scene;
+  await deleteCandidates(scene);
   const kept = (await entries()).filter((entry) => entry.startsWith("jobs/"));
   expect(await proa("proa del --prefix jobs/ --dry-run -q")).toBe("would delete 1 keys\njobs/plain\n");
   const ended = await proa("proa del --prefix /proa/lock/m --allow-unseparated-prefix");
@@ -230,39 +238,39 @@ lockTest("a range delete keeps the entries of etcd, and names the locks of proa 
   const said = await proa("proa del --prefix '' --allow-empty-prefix --json");
   const lines = said.trim().split("\n");
   expect(JSON.parse(lines.at(-1) ?? "")).toEqual({ revision: expect.any(Number), deleted: expect.any(Number) });
-  expect(lines.filter((line) => line.includes("proa lease revoke")).length).toBe(etcdEntries);
+  expect(lines.filter((line) => line.includes("proa lease revoke")).length).toBe(etcdEntries - candidates);
   expect((await entries()).filter((entry) => entry.startsWith("jobs/"))).toEqual(kept);
   expect(await proa("proa ls")).not.toMatch(/worker\/1|jobs\/plain/);
 
   const onlyLock = await proa("proa del --prefix jobs/service/");
   expect(onlyLock).toEndWith("exit 5");
   await proa(/proa lease revoke \d+/.exec(onlyLock)?.[0] ?? "");
-  for (const line of ["del jobs/campaign/-1388 -q", "ls jobs/service/", "ls jobs/campaign/"])
-    expect(await proa(`proa ${line}`)).toBe("");
+  expect(await proa("proa ls jobs/service/")).toBe("");
 });
 
-lockTest(
-  "an export, a range delete and its undo cover services that are registered under a lease ID",
-  async (scene) => {
-    const { proa, call, entries } = scene;
-    const locks = await entries();
-    const services = [
-      [longId + 1n, "10.0.0.1:80"],
-      [longId + 2n, '{"Op":0,"Addr":"web"}'],
-      [longId + 3n, "web-1.example.com"],
-      [0xab_cdefn, "web"], // with the leading zeros that etcdctl prints
-    ];
-    for (const [id, value] of services)
-      await putOnLease(call, `jobs/web/${id.toString(16).padStart(16, "0")}`, value, id);
-    expect(await proa("proa kv export --prefix jobs/ a.json")).toContain("exported 5 keys");
-    expect(await proa("proa del --prefix jobs/ --dry-run")).toStartWith("would delete 5 keys");
-    const said = await proa("proa del --prefix jobs/");
-    expect(said).toContain("deleted 3 keys of registered services");
-    expect(await entries()).toEqual(locks);
-    const revision = Number(/ok rev=(\d+)/.exec(said)[1]);
-    expect(await proa(`proa kv revert --prefix jobs/ --rev ${revision - 1}`)).toStartWith("restored 5 keys");
-  },
-);
+test("a key that may be a candidate is exported, prevents a range delete and is not restored, whatever its value", () =>
+  onNode(async ({ client, proa, call }) => {
+    for (const [at, value] of ["me", "10.0.0.1:80", '{"Op":0,"Addr":"web"}'].entries()) {
+      const id = longId + BigInt(at);
+      const key = `${at}/web/${id.toString(16)}`;
+      await client.put(`${at}/plain`, "1");
+      await putOnLease(call, key, value, id);
+      const revision = await client.revision();
+      expect(await proa(`proa kv export --prefix ${at}/ a.json`)).toContain("exported 2 keys");
+      expect(await proa(`proa del --prefix ${at}/ --dry-run`)).toMatch(/etcd election.*exit 6$/s);
+      const said = await proa(`proa del --prefix ${at}/`);
+      expect(said).toMatch(/etcd election.*exit 6$/s);
+      expect(await client.revision()).toBe(revision);
+      await client.delete(key);
+      await proa(`proa kv revert --prefix ${at}/ --rev ${revision}`);
+      expect(await client.get(key)).toBe(null);
+      await call("kv/put", { key: btoa(key), value: btoa(value), lease: String(id) });
+      await proa(/proa lease revoke \d+/.exec(said)[0]);
+      expect(await proa(`proa del --prefix ${at}/`)).toContain("deleted=1");
+    }
+    await putOnLease(call, "padded/0000000000abcdef", "web", 0xab_cdefn); // as etcdctl prints an ID
+    expect(await proa("proa del --prefix padded/")).toContain("deleted=1");
+  }));
 
 test("no format imports a key that is named by its lease, even into a store that has never had it", () =>
   onNode(async ({ client, proa, call }) => {
@@ -327,7 +335,7 @@ lockTest("a repeated range delete is applied once, although the locks in the ran
     await client.put(`once${at}/a`, "again");
     expect(await del(`once${at}/`)).toEndWith(first);
     expect(await client.get(`once${at}/a`)).not.toBe(null);
-    expect(await del("jobs/")).toMatch(/exit \d+$/);
+    expect(await del("worker/")).toMatch(/exit \d+$/);
   }
   expect(await client.get("jobs/plain")).not.toBe(null);
 });
@@ -338,6 +346,8 @@ lockTest("a large range is deleted in one revision around a long queue, without 
   const keys = Array.from({ length: 10_100 }, (_, at) => `jobs/${at === 0 ? "z" : "a"}/${at}x`);
   // The entries of the locks follow the first page.
   while (keys.length > 0) await client.txn({ then: keys.splice(0, 100).map((key) => ({ put: key, value: "" })) });
+  expect(await proa("proa del --prefix jobs/")).toContain("etcd election");
+  await deleteCandidates(scene);
   const traced = await proa("proa del --prefix jobs/ --verbose");
   expect(traced).toMatch(/ok rev=\d+ deleted=10101/);
   const revision = Number(/ok rev=(\d+)/.exec(traced)?.[1]);

@@ -147,7 +147,7 @@ const del = command({
   description:
     "A range is deleted atomically, in one revision. At an interactive shell, proa asks before deleting every key. " +
     "At a terminal, it prints the command that undoes the deletion of a range. Exits with 5 if there is nothing to delete, unless " +
-    "--ignore-missing is given. Deleting a range keeps the entries of etcd locks.",
+    "--ignore-missing is given. Deleting a range keeps the entries of etcd locks, and exits with 6 if a key may belong to an etcd election.",
   args: { key: keyOrRange },
   options: {
     ifRev,

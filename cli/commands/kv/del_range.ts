@@ -1,4 +1,7 @@
-/** Deletes a range around the entries of etcd locks, whose holders do not watch their keys and would keep running. */
+/**
+ * Deletes a range around the entries of etcd locks, whose holders do not watch their keys and would keep running. It rejects
+ * a range with a key that may belong to an etcd election.
+ */
 import { hash } from "node:crypto";
 import { clientOf } from "../../client/client.ts";
 import { connectorOf } from "../../client/suggested_commands.ts";
@@ -18,7 +21,7 @@ import { successor } from "../../../src/lib/bytes/key_order.ts";
 import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/lib/text/key_text.ts";
 import { type KeyRange, keyText, leasesPageMax, txnOperationsMax } from "../../../src/wire/mod.ts";
 
-/** A key without its value, so a registered service still counts as the entry of an etcd lock. */
+/** A key without its value, so the candidate of an election still counts as the entry of an etcd lock. */
 type Entry = Pick<KeyValue, "key" | "lease">;
 
 interface DeleteOptions {
@@ -38,8 +41,8 @@ export async function deleteRange(range: KeyRange, options: DeleteOptions, conte
     if (error instanceof ProaError && error.code === "FORBIDDEN") return null; // a delete needs no read permission
     throw error;
   });
-  const ofEtcd = entries?.filter((entry) => isProtected("del", entry)) ?? [];
-  const kept = await withoutServices(ofEtcd, context);
+  const kept = entries?.filter((entry) => isProtected("del", entry)) ?? [];
+  await rejectCandidates(kept, context);
   const deletion = await deleteParts(await partsBetween(kept, range, context), { ...options, range }, context);
   if (entries === null) context.output.note("the range was not checked for locks, because this user may not read it");
   const connect = connectorOf(context);
@@ -47,9 +50,6 @@ export async function deleteRange(range: KeyRange, options: DeleteOptions, conte
     const hint = hintText(connect(["to end that lock: ", proa`lease revoke ${lease}`]));
     warn(`kept ${escapeBytes(key)}, the entry of an etcd lock; ${hint}`);
   }
-  const services = ofEtcd.length - kept.length;
-  if (services > 0)
-    warn(`deleted ${services} keys of registered services; if one belonged to an etcd election, restart its candidate`);
   for (const name of entries?.map(({ key }) => lockNameOf(utf8Text(key) ?? "")) ?? [])
     if (name !== null) warn(`ended the lock ${escapeText(name)}`);
   warnOfLargeRevision(await deletionBytesOf({ range, ...deletion }, context), context);
@@ -65,8 +65,8 @@ export async function preview(target: KeyRange | Pick<Entry, "key">, ifRev: numb
     revision ||= page.revision;
     modRevision ||= Number(page.items[0]?.["mod_revision"] ?? 0);
     const entries = page.items.map((kv) => entryOf(kv, Number(kv["lease"])));
-    const ofEtcd = entries.filter((entry) => range === target && isProtected("del", entry));
-    const kept = new Set(await withoutServices(ofEtcd, context));
+    const kept = new Set(entries.filter((entry) => range === target && isProtected("del", entry)));
+    await rejectCandidates([...kept], context);
     for (const entry of entries) if (!kept.has(entry)) keys.push(entry.key);
   }
   if (ifRev !== undefined && ifRev !== modRevision) throw conditionError("delete", modRevision);
@@ -79,10 +79,12 @@ export async function preview(target: KeyRange | Pick<Entry, "key">, ifRev: numb
   return { deleted: keys.length, revision };
 }
 
-/** Reads the values of sorted `entries`, and returns those of locks. The entries of one name are adjacent, and share a page. */
-async function withoutServices(entries: readonly Entry[], context: Context): Promise<readonly Entry[]> {
+/**
+ * Throws PRECONDITION_FAILED if one of the sorted `entries` has a value. Deleting a candidate would give its election two
+ * leaders, and keeping a registered service would leave the delete incomplete. The entries of one name share a page.
+ */
+async function rejectCandidates(entries: readonly Entry[], context: Context): Promise<void> {
   const values = new Map<string, Uint8Array | null>();
-  const locks: Entry[] = [];
   for (const [at, entry] of entries.entries()) {
     if (!values.has(keyText(entry.key))) {
       const following = entries.slice(at, at + valuePageKeys);
@@ -91,9 +93,14 @@ async function withoutServices(entries: readonly Entry[], context: Context): Pro
       values.clear();
       for (const kv of kvs) values.set(keyText(entryOf(kv, kv.lease).key), bytesOfJson("value", kv));
     }
-    if (isProtected("del", { ...entry, value: values.get(keyText(entry.key)) ?? new Uint8Array() })) locks.push(entry);
+    if (keyKindOf({ ...entry, value: values.get(keyText(entry.key)) ?? new Uint8Array() }) === "etcd_lock") continue;
+    const problem = `${escapeBytes(entry.key)} may belong to an etcd election, which would then have two leaders`;
+    const hint = [
+      "stop its program, or select a range without it. If it is a registered service, delete the range with etcdctl, or end its lease: ",
+      proa`lease revoke ${entry.lease}`,
+    ];
+    throw new ProaError("PRECONDITION_FAILED", { action, problem }, { hint });
   }
-  return locks;
 }
 
 /** Listing a key takes longer than deleting it, so the listing stops once it is cheaper to read the leases. */

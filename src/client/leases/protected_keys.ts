@@ -12,36 +12,36 @@ export type KeyKind =
   | "proa_lock"
   /** Records the last run of a periodic job. It is under the lock prefix, but in no queue. */
   | "period_record"
-  /** A holder or waiter of an etcd lock, which has no value, or a candidate of an election, which has a plain name. */
+  /** A holder or waiter of an etcd lock, which has no value. */
   | "etcd_lock"
-  /** Has any other value, such as an address, so it is probably a service that an etcd client has registered. */
-  | "etcd_service"
+  /** A candidate of an etcd election, or a service that an etcd client has registered. Nothing tells the two apart. */
+  | "etcd_announcement"
   /** Its ID has leading zeros. etcdctl prints an ID in that form, but no lock of etcd uses it. */
   | "padded_id";
 
-/** A version of a key. Without `value`, an `etcd_service` counts as an `etcd_lock`. */
+/** A version of a key. Without `value`, an `etcd_announcement` counts as an `etcd_lock`. */
 export type ClassifiedKey = Pick<KeyValue, "key" | "lease"> & Partial<Pick<KeyValue, "value">>;
 
 /** The kinds that each command protects. The rows differ on purpose, because each avoids another harm. */
 const protectedKinds = {
   /** Neither written nor deleted: a running program owns each of these keys. */
-  apply: ["proa_lock", "period_record", "etcd_lock", "etcd_service", "padded_id", "leased"],
+  apply: ["proa_lock", "period_record", "etcd_lock", "etcd_announcement", "padded_id", "leased"],
   /** Not written: without its lease, the key would hold its lock or announce its service forever. */
-  import: ["proa_lock", "period_record", "etcd_lock", "etcd_service", "padded_id"],
+  import: ["proa_lock", "period_record", "etcd_lock", "etcd_announcement", "padded_id"],
   /** Not deleted, although the input lacks them: an export omits these keys, or an import skips them. */
-  import_delete: ["proa_lock", "period_record", "etcd_lock", "etcd_service"],
+  import_delete: ["proa_lock", "period_record", "etcd_lock", "etcd_announcement"],
   /** Neither overwritten nor deleted: deleting an entry would give its lock a second holder. */
-  revert: ["proa_lock", "period_record", "etcd_lock", "etcd_service"],
-  /** Not restored after a delete: an entry would block its lock without a holder. The other kinds are in no queue. */
-  revert_of_delete: ["proa_lock", "etcd_lock"],
-  /** Kept by a range delete: unlike the holder of a proa lock, this holder does not watch its key, and would keep running. */
-  del: ["etcd_lock"],
-  /** Omitted. A registered service is exported, because the user means to include it. */
+  revert: ["proa_lock", "period_record", "etcd_lock", "etcd_announcement"],
+  /** Not restored after a delete: an entry would block its lock or election without a holder. */
+  revert_of_delete: ["proa_lock", "etcd_lock", "etcd_announcement"],
+  /** Not deleted with a range: unlike the holder of a proa lock, these holders do not watch their keys, and would keep running. */
+  del: ["etcd_lock", "etcd_announcement"],
+  /** Omitted. A key that may be a registered service is exported, and marked so that an import skips it. */
   export: ["proa_lock", "period_record", "etcd_lock"],
   /** The put that is suggested after a failed save keeps their lease. */
-  edit: ["proa_lock", "period_record", "etcd_lock", "etcd_service"],
+  edit: ["proa_lock", "period_record", "etcd_lock", "etcd_announcement"],
   /** The dashboard warns before it deletes them, and does not offer to restore them. */
-  dashboard_delete: ["proa_lock", "period_record", "etcd_lock", "etcd_service"],
+  dashboard_delete: ["proa_lock", "period_record", "etcd_lock", "etcd_announcement"],
 } as const satisfies Record<string, readonly KeyKind[]>;
 
 /** A row of the table of protected kinds. */
@@ -60,7 +60,7 @@ export function keyKindOf(item: ClassifiedKey): KeyKind {
   const api = lockApiOf(item);
   if (api === "proa")
     return item.lease === 0 && lockNameOf(utf8.decode(item.key)) === null ? "period_record" : "proa_lock";
-  if (api === "etcd") return /^[\w-]*$/.test(utf8.decode(item.value)) ? "etcd_lock" : "etcd_service";
+  if (api === "etcd") return (item.value?.length ?? 0) === 0 ? "etcd_lock" : "etcd_announcement";
   if (item.lease === 0) return "ordinary";
   return isNamedByLease(item) ? "padded_id" : "leased";
 }

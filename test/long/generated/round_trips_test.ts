@@ -112,7 +112,8 @@ for (const format of ["jsonl", "json", "yaml", "env", "dir"]) {
 }
 
 roundTrip("keys survive a delete and its undo", keys, async ({ client, proa }, drawn) => {
-  const before = await putAll(client, drawn);
+  const unleased = drawn.filter(([, , lease]) => lease === undefined); // a range delete rejects a registration
+  const before = await putAll(client, unleased);
   await proa("proa kv del --prefix '' --allow-empty-prefix");
   const revision = await client.revision();
   const { undo } = JSON.parse(await proa(`proa kv history --prefix '' --since ${revision} --json`)).revisions[0];
