@@ -86,8 +86,8 @@ test("generated frames are valid and use the requested number of keys", () => {
   const frames = new FrameBuilder({ keyCount: 3, valueBytes: 10 }, null);
   const puts = frames.frame("put", 50);
   expect(validateCommands(puts.body, defaultCommandLimits)).toEqual({ ok: true, count: 50 });
-  const keys = new Set(new TextDecoder("latin1").decode(puts.body).match(/bench\/\d{10}/g));
-  expect([...keys].sort()).toEqual(["bench/0000000000", "bench/0000000001", "bench/0000000002"]);
+  const keys = new Set(new TextDecoder("latin1").decode(puts.body).match(/\/proa\/bench\/\d{10}/g));
+  expect([...keys].sort()).toEqual(["/proa/bench/0000000000", "/proa/bench/0000000001", "/proa/bench/0000000002"]);
   expect(validateQueries(frames.frame("get", 50).body)).toEqual({ ok: true, count: 50 });
   expect(validateCommands(frames.fill(998, 4).body, defaultCommandLimits)).toEqual({ ok: true, count: 4 });
 });
@@ -115,8 +115,8 @@ function historyOf(found: (put: number) => number) {
 
 test("the check accepts a written value and detects a lost write", () => {
   expect(historyOf((put) => put)).toEqual({ operations: 2, keys: 1, undecided: 0, violations: [] });
-  expect(historyOf(() => 0).violations).toEqual(["bench/x/1"]);
-  expect(historyOf((put) => put + 1).violations).toEqual(["bench/x/1"]);
+  expect(historyOf(() => 0).violations).toEqual(["/proa/bench/x/1"]);
+  expect(historyOf((put) => put + 1).violations).toEqual(["/proa/bench/x/1"]);
 });
 
 test("the check does not assume that a rejected or unacknowledged put was applied", () => {

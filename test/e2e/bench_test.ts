@@ -8,6 +8,7 @@ import { formatHostPort } from "../../src/api/server_list.ts";
 import { readClusterFile } from "../../src/demo/cluster_file.ts";
 import { Layout } from "../../src/demo/layout.ts";
 import { nodeView } from "../../src/demo/node_view.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 import { extendedTest } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { spawn } from "../helpers/child_process.ts";
@@ -23,6 +24,14 @@ async function measure(line: string) {
   rmSync(TMPDIR, { recursive: true });
   return JSON.parse(end.stdout);
 }
+
+test("bench and probe write only under /proa/", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    await measure(`bench --key-count 1 --duration 50ms -e ${endpoint}`);
+    expect((await run(proaBinary(), ["probe", "--count", "1", "-e", endpoint])).status).toBe(0);
+    const { items } = await client.range({});
+    expect(items.map(({ keyText }) => keyText)).toEqual(["/proa/bench/0000000000", "/proa/probe"]);
+  }));
 
 test("bench runs a checked mixed load on a temporary cluster and cleans up afterwards", async () => {
   const line = "bench --local 3 --op mixed --check --key-count 50 --callers 16 --connections 4 --duration 400ms";

@@ -15,8 +15,8 @@ const bench = command({
   description:
     "Sends batched requests to the leader. By default, keeps --in-flight requests outstanding (closed loop). With " +
     "--callers, each caller waits for a response before its next request. With --rate, requests start at a fixed " +
-    "rate (open loop), and latency is measured from the scheduled send time. Keys are written under bench/: remove " +
-    "them with proa kv del --prefix bench/. --local starts a temporary cluster in TMPDIR, with fsync on. --loss " +
+    "rate (open loop), and latency is measured from the scheduled send time. Keys are written under /proa/bench/: remove " +
+    "them with proa kv del --prefix /proa/bench/. --local starts a temporary cluster in TMPDIR, with fsync on. --loss " +
     "routes peer traffic through local relays, which drop UDP datagrams and delay TCP streams as a Linux " +
     "retransmission would on a low-latency network. --check exits with 7 if the " +
     "history is not linearizable. --timeout limits the whole run.",

@@ -6,7 +6,7 @@ import { CorruptError } from "../../../src/lib/errors.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
 import { readGetResponse, readResult, writeGet, writePut } from "../../../src/wire/mod.ts";
 import type { KeyHistory, RecordedRequest } from "./history.ts";
-import type { BenchPlan, Operation } from "./plan.ts";
+import { type BenchPlan, benchPrefix, type Operation } from "./plan.ts";
 
 /** A batch of requests. */
 export interface Frame {
@@ -18,9 +18,9 @@ export interface Frame {
   readonly recorded: readonly RecordedRequest[];
 }
 
-/** `bench/` and ten digits. */
+/** A key is the prefix and this many digits. */
 const keyDigits = 10;
-const keyPrefix = new TextEncoder().encode("bench/");
+const keyPrefix = new TextEncoder().encode(benchPrefix);
 
 export class FrameBuilder {
   private readonly writer = new ByteWriter(64 * 1024);

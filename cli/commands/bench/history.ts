@@ -5,7 +5,7 @@
 import { assert } from "../../../src/lib/assert.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
 import { checkLinearizability, type Model, type Operation as Call } from "../../../src/sim/mod.ts";
-import type { Operation } from "./plan.ts";
+import { benchPrefix, type Operation } from "./plan.ts";
 
 /** One request that is being recorded. Exactly one of its methods is called, once. */
 export interface RecordedRequest {
@@ -110,7 +110,7 @@ export class KeyHistory {
   }
 
   private newKey(): CheckedKey {
-    const name = `bench/${this.run}/${++this.keyNumber}`;
+    const name = `${benchPrefix}${this.run}/${++this.keyNumber}`;
     return { name, bytes: new TextEncoder().encode(name), calls: [], startedCount: 0, inFlight: 0 };
   }
 

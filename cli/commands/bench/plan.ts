@@ -18,6 +18,9 @@ export interface BenchPlan extends Pick<BenchRequest, "op" | "consistency" | "co
   readonly valueBytes: number;
 }
 
+/** A run overwrites its keys, so they are among the keys of proa itself. */
+export const benchPrefix = "/proa/bench/";
+
 const inFlightDefault = 128;
 /** Without this bound, a cluster that is too slow for the rate would exhaust the client's memory. */
 const inFlightDefaultAtRate = 10_000;

@@ -16,7 +16,7 @@ const probe = command({
     interval: optionOr("duration", duration, "1s", "the time between puts; only one put is in flight at a time"),
     count: option("number", integer(1), "end after this many puts", { defaultText: "until Ctrl-C" }),
     patience: optionOr("duration", duration, "5s", "how long one put may take"),
-    key: optionOr("key", text, "probe", "the key to write"),
+    key: optionOr("key", text, "/proa/probe", "the key to overwrite"),
   },
   examples: [
     { command: "proa probe", description: "while you kill nodes in another terminal" },
