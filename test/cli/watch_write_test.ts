@@ -306,3 +306,14 @@ test("a single batch fails if the prefix has no keys, unless it removes their fi
     await client.deleteRange({ prefix: "app/" });
     expect([(await watch(once)).status, tree()]).toEqual([0, {}]);
   }));
+
+test("a path that names a format other than JSON or YAML is rejected, unless it is a directory", () =>
+  withScene(async ({ client, watch, at }) => {
+    await client.put("app/a", "1");
+    for (const path of ["app.env", ".env.production", "app.toml", "app.jsonl"]) {
+      const statusOf = async (target: string) => (await watch(`--prefix app/ --write ${target} --count 1`)).status;
+      expect([path, await statusOf(path), fs.existsSync(at(path))]).toEqual([path, 2, false]);
+      expect([await statusOf(`${path}/`), await statusOf(path)]).toEqual([0, 0]);
+      expect(fs.readFileSync(at(`${path}/a`), "utf8")).toBe("1");
+    }
+  }));

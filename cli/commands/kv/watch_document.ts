@@ -2,8 +2,10 @@
 import { statSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { yamlText } from "../../export/yaml_text.ts";
+import { formatOfFileName } from "../../import/detection.ts";
 import { escapeBytes, escapeControls } from "../../output/escape.ts";
 import { warn, warnings } from "../../output/output.ts";
+import { usageError } from "../../parser/usage_error.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { backoffMs } from "../../../src/client/retry.ts";
@@ -33,14 +35,17 @@ export class DocumentFile {
 
   private constructor(
     private readonly request: DocumentRequest,
+    private readonly format: "json" | "yaml",
     private readonly context: Context,
   ) {}
 
-  /** Null if the path stands for a directory. */
+  /** Null if the path stands for a directory. Throws USAGE if its name implies a format other than JSON or YAML. */
   static at(request: DocumentRequest, context: Context): DocumentFile | null {
-    const isFile =
-      /\.(?:json|ya?ml)$/i.test(request.path) && orNull(() => statSync(request.path).isDirectory()) !== true;
-    return isFile ? new DocumentFile(request, context) : null;
+    const format = formatOfFileName(request.path);
+    if (format === null || orNull(() => statSync(request.path).isDirectory()) === true) return null;
+    if (format === "json" || format === "yaml") return new DocumentFile(request, format, context);
+    const hint = "end the path in .json or .yaml, or in / for a directory; proa run --restart keeps variables current";
+    throw usageError("kv watch", `--write cannot write a prefix as ${format}`, hint);
   }
 
   /**
@@ -93,7 +98,7 @@ export class DocumentFile {
     }
     try {
       const document = documentOf({ prefix, items, types });
-      return /\.json$/i.test(path) ? jsonText(document) : yamlText(document);
+      return this.format === "json" ? jsonText(document) : yamlText(document);
     } catch (error) {
       if (!(error instanceof DocumentError)) throw error;
       const problem = `it cannot hold the key ${escapeBytes(error.key)}: ${escapeControls(error.problem)}`;
