@@ -45,7 +45,7 @@ export class EnvReader {
     }
     if (/^\s*(?:#|$)/.test(text)) return null;
     const [, name, gap = "", rest = ""] = assignment.exec(text) ?? [];
-    const value = gap !== "" && rest.startsWith("#") ? gap + rest : rest; // COLOR=#fff has a value, as in a shell
+    const value = gap !== "" && rest.startsWith("#") ? gap + rest : rest; // a # after a blank begins a comment
     if (name === undefined) throw badLine(number, "it is not NAME=VALUE", "a comment begins with #");
     const quote = /^["']/.exec(value)?.[0] ?? "";
     if (quote === "" && /;\s*export\s+\w+=/.test(value))
@@ -81,7 +81,7 @@ export class EnvReader {
     if (rest !== "" && !rest.startsWith("#")) throw badLine(line, "text follows the quote that closes the value");
     if (open.quote === "'") return pairOf({ key: name, value: content.replaceAll(escapedQuote, "'") }, line);
     rejectDoubts(content.replace(knownEscape, " "), doubleQuotedDoubts, line);
-    const value = content.replace(knownEscape, (_, character: string) => controls[character] ?? character);
+    const value = content.replace(knownEscape, (escape) => (escape === "\\n" ? "\n" : "\r"));
     return pairOf({ key: name, value }, line);
   }
 }
@@ -96,8 +96,8 @@ const doubleQuotedDoubts: Doubts = [
 
 const unquotedDoubts: Doubts = [
   ...doubleQuotedDoubts,
-  // Node.js, Bun, Deno and dotenv end a value at any #, and shells do not. Only a URL or a word such as #fff is useless if cut.
-  [/^(?!#\S+$|[a-z][\w+.:-]*:\/\/\S+$)[^#]*#|\s;/i, "programs disagree about whether its # or ; begins a comment"],
+  // Node.js, Bun, Deno and dotenv end a value at any #, and shells do not.
+  [/#|\s;/, "programs disagree about whether its # or ; begins a comment"],
   [/[ \t][A-Z_][A-Z\d_]*=/, "a shell reads its second NAME=VALUE as another variable"],
 ];
 
@@ -145,9 +145,5 @@ function isAmbiguous(name: string, value: string, isSpaced: boolean): boolean {
   return /(?:^|\s)#/.test(value) || unquotedDoubts.some(([doubt]) => doubt.test(value));
 }
 
-/**
- * The escapes with one plausible meaning: a line end, or a character that is special in double quotes. Node.js, Bun, Deno and
- * dotenv keep `\t` and `\\` as they are written, and other programs decode them.
- */
-const knownEscape = /\\([n"$`]|r(?=\\n|\n))/g;
-const controls: Readonly<Record<string, string>> = { n: "\n", r: "\r" };
+/** The escapes of a line end. Node.js and dotenv keep or reject `\"`, `\$`, `\t` and `\\`, and other programs decode them. */
+const knownEscape = /\\(?:n|r(?=\\n|\n))/g;

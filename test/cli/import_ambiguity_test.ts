@@ -62,7 +62,7 @@ test("a pipe that two formats read differently needs --from, and a file with a n
 
 test("ordinary input has its format and no notes, whatever its comments say", async () => {
   for (const [format, content] of [
-    ["env", 'export A=1 # c\nB="two words"\nC=\'p$w#\'\nD=\nE=http://h/?a=1&b=2#c\nF="a\\nb\\$"\nG= # c\nH={"a":1}\n'],
+    ["env", 'export A=1 # c\nB="two words"\nC=\'p$w#\'\nD=\nE=http://h/?a=1&b=2\nF="a\\nb$"\nG= # c\nH={"a":1}\n'],
     ["toml", 'name = "shop"\nport = 80\nzones = ["a", "b"]\n'],
     ["env", "db.host=db1\ndb.port=80\n"],
     ["yaml", 'a: "x" # c, key\nb: no\nmode: 0755\nl: [1.10, yes, "no", 8080:80]\nc: &c {x: 1}\nd: {<<: *c}\n'],

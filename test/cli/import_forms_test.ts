@@ -54,14 +54,14 @@ test("a JSON object keeps numbers and nested values as written", async () => {
 test("a .env file is parsed with comments, quotes and multi-line values", async () => {
   const content = [
     "# made by hand",
-    "export DB_URL=postgres://u:p@h/db?a=b#c  # the old one",
+    "export DB_URL=postgres://u:p@h/db?a=b  # the old one",
     "NAME = 'two  words' ",
-    'TEXT="a\\n\\"b\\" \\$HOME',
+    'TEXT="a\\nb',
     '  c" # goes on',
     "EMPTY=",
     "",
   ];
-  const values = ["DB_URL=postgres://u:p@h/db?a=b#c", "NAME=two  words", 'TEXT=a\n"b" $HOME\n  c', "EMPTY="];
+  const values = ["DB_URL=postgres://u:p@h/db?a=b", "NAME=two  words", "TEXT=a\nb\n  c", "EMPTY="];
   for (const end of ["\n", "\r\n"]) expect(await importedFrom(content.join(end))).toEqual(["env", ...values]);
   expect(await importedFrom("A=1\nexport B\n")).toContain("line 2: it is not NAME=VALUE");
   expect(await importedFrom('A="1\nB=2\n')).toContain("line 1: a quote is not closed");
@@ -70,13 +70,22 @@ test("a .env file is parsed with comments, quotes and multi-line values", async 
 
 test("a .env value with an escape or a # that has two meanings is rejected, and accepted in single quotes", async () => {
   const escapes = [String.raw`"CORP\tom"`, String.raw`"CORP\rita"`, String.raw`"a\\b"`, String.raw`"a\\nb"`];
-  for (const written of [...escapes, "s3cr#t", "3000#port", "#your key", "http://h#the old one"]) {
+  escapes.push(String.raw`"{\"a\":1}"`, String.raw`"\$HOME"`);
+  for (const written of [
+    ...escapes,
+    "#fff",
+    "https://h/#/a",
+    "s3cr#t",
+    "3000#port",
+    "#your key",
+    "http://h#the old one",
+  ]) {
     const cause = escapes.includes(written) ? "backslash" : "comment";
     expect(await importedFrom(`A=${written}\n`, "env")).toMatch(new RegExp(`line 1: .*${cause}.*single quotes`));
     expect(await importedFrom(`A='${written}'\n`, "env")).toEqual(["env", `A=${written}`]);
   }
-  const ordinary = await importedFrom('A=#fff\nB=https://h/#/a # c\nC="a\\r\\nb\\r\nc"\nD="s3cr#t"\n', "env");
-  expect(ordinary).toEqual(["env", "A=#fff", "B=https://h/#/a", "C=a\r\nb\r\nc", "D=s3cr#t"]);
+  const ordinary = await importedFrom('A="#fff"\nB=https://h/a # c\nC="a\\r\\nb\\r\nc"\nD="s3cr#t"\n', "env");
+  expect(ordinary).toEqual(["env", "A=#fff", "B=https://h/a", "C=a\r\nb\r\nc", "D=s3cr#t"]);
 });
 
 test("a YAML float may have no fraction", async () => {

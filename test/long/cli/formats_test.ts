@@ -4,8 +4,8 @@ import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { exportDirectory, exportText, type ExportItem } from "../../../cli/export/formats.ts";
-import { directorySource } from "../../../cli/import/directory.ts";
 import { envName } from "../../../cli/import/env_pairs.ts";
+import { directorySource } from "../../../cli/import/directory.ts";
 import { sourceOf } from "../../../cli/import/source.ts";
 import { readTextChunks } from "../../../cli/input/text_chunks.ts";
 import { escapeBytes } from "../../../cli/output/escape.ts";
@@ -46,7 +46,7 @@ test("each format is parsed according to its own syntax", async () => {
     ["-", "apiVersion: v1\nkind: Secret\ndata:\n  k: S8O2bG4=", "k=Köln"],
     [".env.local", "k='one #two'\nq='it'\\''s'\nl=a \\\nb", "k=one #two", "q=it's", "l=a b"],
     [".env", "K=-----BEGIN X-----\nYQ==\n-----END X-----", "K=-----BEGIN X-----\nYQ==\n-----END X-----"],
-    [".env", 'COLOR=#fff\nA= # c\n2FA=x # c\nW=5" # inches', "COLOR=#fff", "A=", "2FA=x", 'W=5"'],
+    [".env", 'COLOR="#fff"\nA= # c\n2FA=x # c\nW=5" # inches', "COLOR=#fff", "A=", "2FA=x", 'W=5"'],
     ["a.properties", "a=1\n#---\nb=2", "a=1", "b=2"],
     [
       "a.toml",
