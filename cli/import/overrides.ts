@@ -1,4 +1,7 @@
-/** Finds the names of different layers that are meant as one setting, but give different keys. */
+/**
+ * Finds a setting that one layer nests or lists, and another layer writes as a flat name. Names that differ only in case or
+ * separators, such as two domains, are distinct.
+ */
 import { depthMax } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { displayKey } from "../../src/lib/text/key_text.ts";
@@ -30,7 +33,7 @@ interface Spelling {
 const nestingSeparator = /\/|(\[\d+\]|__\d\d?(?!\d))|(?:(?<!\d)[.:]|(?<=[A-Z])_|(?<=^\w+)\u0100)\d\d?(?!\d)/g;
 /** A separator between two words. A separator between digits is kept, so that `1.11` is not `11.1`. */
 const innerSeparator = /([^-_.:/])(?:\]$|(?!(?<=\d).\d)(?:__|\]?[-_.:/[])(?=[^-_.:/]))/g;
-const hint = "use the same case and separators in both, nest by a mapping or a slash, and write a list whole";
+const hint = "write the name alike in both, nest by a mapping or a slash, and write a list whole";
 
 /** The name of the list, if `path` is an item such as `hosts[0]`, or is below one. */
 export function listOf(path: string): string | null {
@@ -69,10 +72,26 @@ export function rejectMissedOverrides(settings: readonly Setting[], kept: Readon
       }
 }
 
-/** Whether `other` respells `one`, or is an item of `one`. `URL_2` is an item only if `URL` is a list. */
+/** Whether `other` is a flat form of `one`, or is an item of `one`. `URL_2` is an item only if `URL` is a list. */
 function isSameSetting(one: Spelling, other: Spelling): boolean {
   if (one.role === "numbered" || other.role === "numbered") return one.role === "list";
-  return one.text !== other.text || (other.role === "item" && one.role !== "item" && one.role !== "null");
+  if (other.role === "item") return one.text !== other.text || (one.role !== "item" && one.role !== "null");
+  if (one.text === other.text) return false;
+  const flat = separatorsOf(other.text);
+  return separatorsOf(one.text)
+    .entries()
+    .some(([at, separator]) => separator.endsWith("/") && flat.get(at)?.endsWith("/") === false);
+}
+
+/** The separators of a name, by their position in the name without them. */
+function separatorsOf(text: string): ReadonlyMap<number, string> {
+  const separators = new Map<number, string>();
+  let removed = 0;
+  for (const { index, 0: match } of text.matchAll(innerSeparator)) {
+    separators.set(index - removed, match.slice(1));
+    removed += match.length - 1;
+  }
+  return separators;
 }
 
 /** The path of `setting`, and each start of it that a slash or an index follows. Their total length is quadratic in the levels. */

@@ -146,7 +146,7 @@ test("an apply asks for the format of an input without a name if its types depen
     expect(await documentFrom(["conf", text])).toEqual(document);
 });
 
-test("a name that respells a name of another layer, or an item of its list, is rejected", async () => {
+test("a name that flattens a name of another layer, or an item of its list, is rejected", async () => {
   const base = ["yaml", "Logging: {Level: a}\ndb: {host: a}\npool: {max-size: 1}\nhosts: [a]\nzones: a,b"] as const;
   const items = ["hosts", "zones"].flatMap((name) => [
     `${name.toUpperCase()}__0`,
@@ -154,7 +154,7 @@ test("a name that respells a name of another layer, or an item of its list, is r
     `${name}[0]`,
     `${name}/1/a`,
   ]);
-  const names = ["LOGGING__LEVEL", "DB_HOST", "DB__HOST", "db.host", "DB/port", "pool.maxSize", "pool/maxSize"];
+  const names = ["LOGGING__LEVEL", "DB_HOST", "DB__HOST", "db.host", "pool.maxSize", "POOL_MAX_SIZE"];
   for (const name of [...names, ...items, "HOSTS_0"])
     await expect(documentFrom(base, ["properties", `${name}=x`]), name).rejects.toThrow(
       `app/${name} of input 2 would not override`,
@@ -184,6 +184,10 @@ test("names that only resemble each other are merged", async () => {
     [
       { grafana: { a: 1 }, hosts: ["a"], URL: "a", web: "a" },
       { "grafana.ini": { b: 1 }, "hosts.deny": ["b"], URL_2: "b", "web:80": "b" },
+    ],
+    [
+      { redirects: { "my-shop.com": 1 }, "us-east-1": { a: 1 }, HTTP_PROXY: 1, user: { name: 1 }, a: { bc: 1 } },
+      { redirects: { "myshop.com": 2 }, "us-east1": { a: 2 }, http_proxy: 2, username: 2, ab: { c: 2 } },
     ],
     [{ tcp: [] }, { tcp: { 0: "a" } }],
   ])
