@@ -44,7 +44,7 @@ export const applyMutants: readonly Mutant[] = [
   }),
   wholeMutant("apply: a delete is no hotfix", {
     file: hotfixes,
-    find: "if (write.isDelete && prefixes.some(isAccepted))",
+    find: "if (write.isDelete && deployed > write.modRevision && ownerOf(prefixes, key, deployed) === own)",
     replace: "if (write.isDelete)",
   }),
   wholeMutant("apply: a write with a message is no hotfix", {

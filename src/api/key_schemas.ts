@@ -201,6 +201,14 @@ export const deploymentList = z.object({
   rollbacks: z.array(
     z.object({ ...deploymentRecord, restores: number.describe("the number of a deployment, or 0 for none") }),
   ),
+  ownership: z.array(
+    z.object({
+      prefix: deploymentRecord.prefix,
+      prefix_b64: deploymentRecord.prefix_b64,
+      from: number.describe("the revision at which the prefix became the owner of its keys"),
+      to: number.optional().describe("the revision at which that ended"),
+    }),
+  ),
 });
 
 const watchAuthor = {

@@ -3,6 +3,7 @@ import { ProaError } from "../lib/errors.ts";
 import { compareBytes, isPrefixOf, successor } from "../lib/bytes/key_order.ts";
 import { displayKey } from "../lib/text/key_text.ts";
 import { type LastWrite, readLastWriteResponse, type StoredDeployment, writeLastWriteQuery } from "../wire/mod.ts";
+import { ownerOf } from "./apply/owners.ts";
 import type { CallOptions, OperationRunner, ReadOptions } from "./calls.ts";
 import { type DeployedPrefix, numberAt, numbered } from "./keys/deployments.ts";
 import { getOperation } from "./keys/operations.ts";
@@ -25,23 +26,34 @@ const undoneWritesMax = 64;
 
 /**
  * The items whose keys were last written outside of a deployment, and differ from what the last deployment left. A deployment
- * that is newer than the delete of one of its keys has left that key missing, because it would otherwise have added the key.
+ * that is newer than the delete of one of its own keys has left that key missing, because it would otherwise have added the key.
+ * `prefix` is the prefix that would change the keys. Default: the owner of each key.
  */
 export function withHotfix<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
   items: readonly Item[],
-  options: LastWriteOptions,
+  { prefix, ...options }: LastWriteOptions & { readonly prefix?: Uint8Array | undefined },
 ): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
   return withHandMadeWrite(store, items, options, async (write, key, prefixes) => {
-    const isAccepted = (one: DeployedPrefix): boolean =>
-      (numbered(one, numberAt(one, options.revision))?.revision ?? 0) > write.modRevision;
-    if (write.isDelete && prefixes.some(isAccepted)) return false;
+    const own =
+      prefixes.find((one) => one.prefix.length === prefix?.length) ?? ownerOf(prefixes, key, options.revision);
+    const deployed = (own && numbered(own, numberAt(own, options.revision))?.revision) ?? 0;
+    if (write.isDelete && deployed > write.modRevision && ownerOf(prefixes, key, deployed) === own) return false;
+    const inner = prefixes.filter((one) => one.prefix.length > ((prefix ?? own?.prefix)?.length ?? Infinity));
+    const isRemoval = (one: LastWrite): boolean => inner.some((removed) => isDeletedWith(removed, one));
+    if (isRemoval(write)) return false;
     // The last deployment that has written the key is then no longer in effect.
     const endsDeployment = (one: DeployedPrefix): boolean =>
       numberAt(one, write.modRevision) !== numberAt(one, write.modRevision - 1);
     if (rollbackAt(prefixes, write) !== undefined && prefixes.some(endsDeployment)) return true;
-    return !(await isUndone(store, { key, write, prefixes }, options));
+    return !(await isUndone(store, { key, write, prefixes, isRemoval }, options));
   });
+}
+
+/** Whether `write` has deleted a key of a prefix that was then deleted as a whole. An outer prefix finds such a key missing. */
+function isDeletedWith({ ownership, deployments }: DeployedPrefix, { isDelete, modRevision }: LastWrite): boolean {
+  const end = ownership.find(({ from, to }) => from <= modRevision && modRevision <= (to ?? 0))?.to;
+  return isDelete && end !== undefined && !deployments.some((one) => one.isRollback && one.revision === end);
 }
 
 /** The items whose keys were last written by a rollback that was no part of a deployment. */
@@ -163,7 +175,13 @@ async function isUndone(
     key,
     write,
     prefixes,
-  }: { readonly key: Uint8Array; readonly write: LastWrite; readonly prefixes: readonly DeployedPrefix[] },
+    isRemoval,
+  }: {
+    readonly key: Uint8Array;
+    readonly write: LastWrite;
+    readonly prefixes: readonly DeployedPrefix[];
+    readonly isRemoval: (write: LastWrite) => boolean;
+  },
   options: CallOptions,
 ): Promise<boolean> {
   const valueAt = async (revision: number): Promise<Uint8Array> =>
@@ -172,7 +190,7 @@ async function isUndone(
     for (let later = write, count = 0; count < undoneWritesMax; count++) {
       const revision = rollbackAt(prefixes, later)?.undoneTo || later.modRevision - 1;
       const earlier = await lastWriteOf(store, key, { ...options, revision });
-      if (earlier.modRevision === 0) return write.isDelete;
+      if (earlier.modRevision === 0 || isRemoval(earlier)) return write.isDelete;
       later = earlier;
       if (earlier.annotation?.isDeployment !== true) continue;
       if (earlier.isDelete || write.isDelete) return earlier.isDelete === write.isDelete;

@@ -20,6 +20,7 @@ export function* deleteRange(
     if (victims.length < stepLimit) {
       // The nulls of a configuration have no keys, and must not outlast it. etcd deletes a single key as a range.
       if (deleted > 0 && !isSingleKey(range)) yield* keys.types.clear(range, keys.revision, budget);
+      keys.past.onRangeDelete(range);
       return deleted;
     }
     if (isOver) yield;

@@ -162,14 +162,17 @@ export const storedDeployment = fields({
   message: shortText,
 });
 
+/** The revisions at which a deployed prefix owns its keys, oldest first. `to` is exclusive, and null while the prefix is an owner. */
+export type Ownership = ValueOf<typeof ownership>;
+export const ownership = list(u16, fields({ from: u53, to: optionalU53 }));
+
 const deploymentsBody = fields({
   /** In the order of the prefixes. The deployments of each are newest first, so the first has the number that is in effect. */
   prefixes: list(
     u32,
     fields({
       prefix: shortBytes,
-      /** The revision of the newest deployment or rollback, even if an erasure has emptied the list. */
-      deployedAt: u53,
+      ownership,
       deployments: list(u32, storedDeployment),
     }),
   ),

@@ -291,37 +291,89 @@ test("an apply and a rollback leave an inner prefix to its own deployments", () 
     expect(await client.apply("app/", { a: 4, z: 2 }, { failOnHotfix: false })).toMatchObject({ deleted: [] });
   }));
 
-test("a folder moves to its own deployment with its values, and neither prefix overwrites the other unasked", () =>
-  withSingleNode(async ({ client }) => {
+test("a folder moves to its own deployment with its values, and only the delete of that prefix gives it back", () =>
+  withSingleNode(async ({ client, endpoint }) => {
     const db = { host: "db1", port: 1 };
     const refusalOf = async (prefix, values) => (await rejection(client.apply(prefix, values))).message;
     await client.apply("app/", { a: 1, db });
     for (const values of [{ ...db, port: 2 }, { host: "db1" }])
       expect(await refusalOf("app/db/", values)).toEndWith("keys of the deployment of app/: app/db/port");
     await client.apply("app/db/", db);
-    await client.apply("app/", { a: 2, db });
-    for (const other of [{ ...db, port: 2 }, "url", null])
-      expect(await refusalOf("app/", { a: 2, db: other })).toContain("keys of the deployment of app/db/");
     await client.apply("app/", { a: 2 });
     await client.apply("app/db/", { ...db, port: 2 });
     expect(await documentOf(client)).toEqual({ a: 2, db: { ...db, port: 2 } });
 
-    await client.apply("app/", { a: 2, db: { host: "db2" } }, { failOnHotfix: false });
-    expect(await refusalOf("app/db/", db)).toContain("keys of the deployment of app/:");
-    expect((await client.apply("app/", { a: 2 })).deleted).toEqual(["db/host"]);
+    for (const name of ["host", "port"]) await client.delete(`app/db/${name}`);
+    let error;
+    for (const other of [db, "url", null]) {
+      error = await rejection(client.apply("app/", { a: 2, db: other }, { failOnHotfix: false }));
+      expect(error).toMatchObject(failure("PRECONDITION_FAILED", "belong to the deployed prefix app/db/"));
+    }
+    await commandsWith({ env: { PROA_ENDPOINTS: endpoint } })(error.hint.split("all its keys: ")[1]);
+    await client.apply("app/", { a: 2, db });
+    await client.put("app/db/port", "2");
+    expect(await refusalOf("app/", { a: 2 })).toEndWith("outside of a deployment: app/db/port");
+    expect((await client.apply("app/", { a: 2 }, { failOnHotfix: false })).deleted).toEqual(["db/host", "db/port"]);
   }));
 
-test("an import with --delete takes back neither a hotfix of a deployed prefix nor an inner deployment", () =>
+test("a rollback and its diff cover the keys that the prefix owned at that deployment", () =>
   withSingleNode(async ({ client, endpoint }) => {
     const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
-    const importTo = (prefix) => proa(`proa kv import - --from yaml --prefix ${prefix} --delete`, "a: 1\n");
+    const diff = async () => (await proa("proa kv diff --prefix app/ --keys-only")).match(/^[-+~] .*/gm);
+    await client.apply("app/", { a: 1, db: { host: "db1" } });
+    await client.apply("app/db/", { host: "db1", pool: 5 });
     await client.apply("app/", { a: 2 });
-    for (const key of ["app/a", "app/new", "plain/a"]) await client.put(key, "9");
-    expect(await importTo("app/")).toContain("changed outside of a deployment: app/a, app/new");
-    expect(await importTo("plain/")).toContain("imported 1 keys");
-    await client.apply("plain/inner/", { b: 1 });
-    expect(await importTo("plain/")).toContain("keys of the deployment of plain/inner/");
+    expect(await diff()).toEqual(["~ app/a"]);
+    expect((await client.rollback("app/", { dryRun: true })).changed).toEqual(["a"]);
+    await client.apply("app/db/", { host: "db2" });
+    expect(await diff()).toEqual(["~ app/a", "~ app/db/host"]);
+    expect(await rejection(client.rollback("app/", { failOnHotfix: false }))).toMatchObject(
+      failure("PRECONDITION_FAILED", "belong to the deployed prefix app/db/: app/db/host"),
+    );
+
+    await client.deleteRange({ prefix: "app/db/" });
+    await client.apply("app/", { a: 3, db: { port: 1 } });
+    expect(await diff()).toEqual(["~ app/a", "+ app/db/port"]);
+    await client.rollback("app/");
+    expect(await documentOf(client)).toEqual({ a: 2 });
   }));
+
+test("a deployment of the outer prefix does not accept a delete in the inner prefix, also after an erasure", () =>
+  withSingleNode(async ({ client }) => {
+    await client.apply("app/flags/", { search: true, beta: true });
+    await client.delete("app/flags/beta");
+    await client.apply("app/", { workers: 1 });
+    for (let round = 0; round < 2; round++, await erase(client))
+      expect((await rejection(client.apply("app/flags/", { search: true, beta: true }))).reason).toBe("hotfix");
+  }));
+
+test("an undo gives the keys back to the prefix that owned them", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    await client.apply("app/", { a: 1 });
+    await (await client.apply("app/db/", { host: "db1" })).undo();
+    await client.apply("app/", { a: 1, db: { host: "db2" } }, { failOnHotfix: false });
+    await client.apply("app/db/", { host: "db2" });
+    const { revision } = await client.deleteRange({ prefix: "app/db/" });
+    await commandsWith({ env: { PROA_ENDPOINTS: endpoint } })(`proa kv revert --prefix app/db/ --rev ${revision - 1}`);
+    await client.apply("app/", { a: 2 });
+    expect(await documentOf(client)).toEqual({ a: 2, db: { host: "db2" } });
+  }));
+
+test.each(["", "--delete"])("kv import %s neither takes back a hotfix nor changes an inner prefix", (option) =>
+  withSingleNode(async ({ client, endpoint }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
+    const importTo = (prefix, yaml = "a: 1", more = "") =>
+      proa(`proa kv import - --from yaml --prefix ${prefix} ${option} ${more}`, `${yaml}\n`);
+    await client.apply("app/", { a: 2 });
+    await client.apply("plain/inner/", { b: 1 });
+    for (const key of ["app/a", "plain/a"]) await client.put(key, "9");
+    for (const more of ["", "--dry-run"])
+      expect(await importTo("app/", "a: 1", more)).toContain("changed outside of a deployment: app/a");
+    expect(await importTo("plain/")).toContain("imported 1 keys");
+    expect(await importTo("plain/", "inner: {b: 2}")).toContain("belong to the deployed prefix plain/inner/");
+    expect((await client.get("plain/inner/b")).text).toBe("1");
+  }),
+);
 
 test("a rollback that changes no key neither makes nor adopts a hotfix", () =>
   withSingleNode(async ({ client }) => {

@@ -94,8 +94,8 @@ test("a delete remains a hotfix after the deployment of a narrower prefix", () =
       await client.delete(`${prefix}flag`);
       await client.apply(prefix + folder, { host: 2, port: 2 }, { failOnHotfix: false });
       expect((await rejection(client.apply(prefix, { flag: 1 }))).reason, folder).toBe("hotfix");
-      await client.apply(prefix, { [`${folder}host`]: 3, "other/a": 1 }, { failOnHotfix: false });
-      expect((await client.apply(prefix, input)).added, folder).toEqual(["flag"]);
+      await client.apply(prefix, { "other/a": 1 });
+      expect((await client.apply(prefix, { flag: 1 })).added, folder).toEqual(["flag"]);
     }
   }));
 

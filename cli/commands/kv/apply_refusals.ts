@@ -11,7 +11,7 @@ export function refusalError(
   const { reason, problem } = refusal;
   const hint = refusal.reason === "shrink" ? "add --allow-shrink if that is intended" : refusal.hint;
   return new ProaError("PRECONDITION_FAILED", `Cannot ${verb}: ${problem}`, {
-    hint: `nothing was written; ${hint}`,
+    hint: ["nothing was written; ", ...(typeof hint === "string" ? [hint] : hint)],
     reason,
     revision,
   });

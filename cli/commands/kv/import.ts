@@ -11,7 +11,7 @@ import { libraryClient } from "../../client/library.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/text/key_text.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
-import { exitOfCode, nullIfFailed, ProaError } from "../../../src/lib/errors.ts";
+import { exitOfCode, type Hint, nullIfFailed, ProaError } from "../../../src/lib/errors.ts";
 import { keyText } from "../../../src/wire/mod.ts";
 import { revertInBatches } from "../../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../../src/client/keys/revert_store.ts";
@@ -44,8 +44,14 @@ import type { WithPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import type { SkippedKey } from "../../../src/client/apply/plan.ts";
 import { hotfixesIn } from "../../../src/client/apply/hotfixes.ts";
-import { deployedAround, foreignKeysIn } from "../../../src/client/apply/owners.ts";
-import { hotfixRefusal, shrinkRefusal, unwritableRefusal } from "../../../src/client/apply/refusals.ts";
+import { InnerPrefixes } from "../../../src/client/apply/owners.ts";
+import {
+  hotfixRefusal,
+  intrusionRefusal,
+  type Refusal,
+  shrinkRefusal,
+  unwritableRefusal,
+} from "../../../src/client/apply/refusals.ts";
 import { isPrefixOf } from "../../../src/lib/bytes/key_order.ts";
 import { type KeyDecision, Planner } from "../../../src/client/apply/planner.ts";
 
@@ -92,13 +98,19 @@ export async function importSource(
   const deletePrefix = request.delete ? (request.prefix ?? "") : null;
   if (request.delete) requireComplete(opened, input, request);
   using client = libraryClient(context);
-  const plan = await readPlan(client, input, deletePrefix).catch((error: unknown) => {
+  const read = async () => {
+    const types = await ImportTypes.read(client, request.prefix);
+    const deleted = deletePrefix === null ? null : prefixBytes(deletePrefix, "import");
+    const scope = deleted && { prefix: deleted, inner: new InnerPrefixes(types.prefixes, deleted) };
+    return { types, plan: await readPlan(client, input, scope) };
+  };
+  const state = await read().catch((error: unknown) => {
     if (error instanceof ProaError && !request.delete && allowsUncomparedRun(error)) return error;
     throw error;
   });
-  if (request.dryRun) await showDryRun(input, plan, request, context);
-  if (plan instanceof ProaError) return noteOmittedNames(opened, noDeletions, context);
-  const types = await ImportTypes.read(client, request.prefix);
+  if (request.dryRun) await showDryRun(input, state instanceof ProaError ? state : state.plan, request, context);
+  if (state instanceof ProaError) return noteOmittedNames(opened, noDeletions, context);
+  const { types, plan } = state;
   // Without --delete, an import also sends the pairs that change nothing.
   await types.check(request.delete ? plan.writes : input.pairs, plan.extra);
   const deletions = { prefix: prefixBytes(deletePrefix ?? "", "import"), keys: plan.extra.map(({ key }) => key) };
@@ -108,22 +120,44 @@ export async function importSource(
     (await blankRefusalIn(client, input.pairs, request)) ??
     (allowsShrink ? null : shrinkRefusal({ stored: plan.storedCount, deleted: plan.extra.length })) ??
     unwritableRefusal(plan.outdated) ??
-    (request.delete ? await deployedKeysRefusal(client, deletions.prefix, plan) : null);
+    (await deployedKeysRefusal(client, { plan, types }, request));
   if (refusal !== null) throw refusalError("import", refusal, plan.revision);
   noteOmittedNames(opened, deletions, context);
   if (!request.dryRun) await synchronize(client, { ...request, ...input, plan, types }, writes, context);
 }
 
-/** Under a deployed prefix, --delete takes back nothing that an apply would not. */
-async function deployedKeysRefusal(client: Client, prefix: Uint8Array, plan: Plan) {
+/** Under a deployed prefix, an import changes nothing that an apply would refuse to change. */
+async function deployedKeysRefusal(
+  client: Client,
+  { plan, types: { prefixes } }: { readonly plan: Plan; readonly types: ImportTypes },
+  request: ImportRequest,
+) {
   const { revision } = plan;
-  const prefixes = await deployedAround(client, prefix, {});
-  const changes = plan.changes.filter(({ key }) => prefixes.some((one) => isPrefixOf(one.prefix, key)));
-  const keys = plan.stored.filter(({ lease }) => lease === 0);
-  const foreignKeys = await foreignKeysIn(client, { prefix, prefixes, revision, keys }, {});
-  const refusal = hotfixRefusal(await hotfixesIn(client, { changes, foreignKeys }, { revision }));
+  const prefix = request.prefix === undefined ? undefined : prefixBytes(request.prefix, "import");
+  const inner = prefix && new InnerPrefixes(prefixes, prefix);
+  const intrusion = intrusionRefusal(inner?.intrusionsOf(plan.changes.filter(({ after }) => after !== null)) ?? []);
+  if (intrusion !== null) return intrusion;
+  const stored = new Map(plan.stored.flatMap((one) => (one.lease === 0 ? [[keyText(one.key), one.modRevision]] : [])));
+  const changes = plan.changes
+    .filter(({ key }) => prefixes.some((one) => isPrefixOf(one.prefix, key)))
+    .map(({ key }) => ({ key, modRevision: stored.get(keyText(key)) ?? 0 }));
+  const refusal = hotfixRefusal(
+    await hotfixesIn(client, { prefix, outer: inner?.outer ?? null, changes }, { revision }),
+  );
   const hint = `add the changes that should stay to the input, or use kv apply with --if-rev ${revision} to overwrite hotfixes`;
   return refusal && { ...refusal, hint };
+}
+
+/** The same for one batch of a streamed input. An import needs no read permission, so unreadable keys pass. */
+async function batchRefusal(client: Client, items: readonly Pair[], types: ImportTypes, request: ImportRequest) {
+  const pairs = items.filter(({ command }) => types.prefixes.some((one) => isPrefixOf(one.prefix, command.key)));
+  if (pairs.length === 0) return null;
+  try {
+    return await deployedKeysRefusal(client, { plan: await readPlan(client, { pairs }, null), types }, request);
+  } catch (error) {
+    if (error instanceof ProaError && error.code === "FORBIDDEN") return null;
+    throw error;
+  }
 }
 
 /** Before keys are deleted. Throws USAGE. */
@@ -238,22 +272,24 @@ async function run(source: Source, request: ImportRequest, writes: ImportWrites,
   let types: ImportTypes | undefined;
   for await (const pairs of source.pairs()) {
     repeated.add(pairs);
-    const refusal = request.delete ? null : await blankRefusalIn(client, pairs, request);
-    if (refusal !== null)
-      throw new ProaError("PRECONDITION_FAILED", `Cannot import: ${refusal.problem}`, {
-        hint: refusal.hint,
-        reason: refusal.reason,
-        applied: "no",
-      });
+    reject(request.delete ? null : await blankRefusalIn(client, pairs, request));
     const parts = [...splitAtDuplicates(pairs)].map((part) => part.map((pair) => itemOf(pair, request)));
-    if (!request.delete && pairs.length > 0)
+    if (!request.delete && pairs.length > 0) {
       await (types ??= await ImportTypes.read(client, request.prefix)).check(parts.flat());
+      reject(await batchRefusal(client, parts.flat(), types, request));
+    }
     for (const part of parts) {
       for (const items of runsOf(part)) warnOfLargeValues(await write(client, items, writes, progress), context);
     }
   }
   if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
   return progress;
+}
+
+function reject(refusal: (Pick<Refusal, "reason" | "problem"> & { readonly hint: Hint }) | null): void {
+  if (refusal === null) return;
+  const { problem, hint, reason } = refusal;
+  throw new ProaError("PRECONDITION_FAILED", `Cannot import: ${problem}`, { hint, reason, applied: "no" });
 }
 
 /** Reads the stored values of the blank pairs. An import needs no read permission, so an unreadable key passes. */
@@ -346,8 +382,12 @@ interface Plan {
 
 const concurrentGetsMax = 500;
 
-/** `deletePrefix`: the prefix whose other keys are to be deleted; null for none. */
-async function readPlan(client: Client, { pairs, spool }: ImportInput, deletePrefix: string | null): Promise<Plan> {
+/** `scope` has the prefix whose other keys are to be deleted; null for none. Without `spool`, the stored values stay in memory. */
+async function readPlan(
+  client: Client,
+  { pairs, spool }: Pick<ImportInput, "pairs"> & Partial<Pick<ImportInput, "spool">>,
+  scope: { readonly prefix: Uint8Array; readonly inner: InnerPrefixes } | null,
+): Promise<Plan> {
   const revision = await client.revision();
   const wanted = pairs.filter((pair) => !isSkipped(pair));
   const kept = pairs.filter(isSkipped).map(({ command }) => command.key);
@@ -358,17 +398,16 @@ async function readPlan(client: Client, { pairs, spool }: ImportInput, deletePre
   const extra: KeyValue[] = [];
   const add = (decision: KeyDecision): void => {
     const { key, fate, stored, put, differs, failedCondition } = decision;
+    if (fate === "deleted" && scope?.inner.has(key) === true) return;
     if (failedCondition === "if_rev") outdated.push({ key, reason: failedCondition });
     if (stored !== null && fate !== "skipped" && fate !== "leased") storedCount++;
-    if (stored !== null && fate === "deleted") extra.push(spool.keep(stored));
+    if (stored !== null && fate === "deleted") extra.push(spool?.keep(stored) ?? stored);
     // The entry of a lock is counted even if it has the wanted value.
     else if (put !== null && (differs || stored?.lease !== 0))
-      decisions.set(keyText(key), { ...decision, stored: stored && spool.keep(stored) });
+      decisions.set(keyText(key), { ...decision, stored: stored && (spool?.keep(stored) ?? stored) });
   };
   const items =
-    deletePrefix === null
-      ? storedKeysOf(client, wanted, revision)
-      : client.scan({ prefix: deletePrefix }, { revision });
+    scope === null ? storedKeysOf(client, wanted, revision) : client.scan({ prefix: scope.prefix }, { revision });
   for await (const item of items) add(planner.decideStored(item));
   for (const decision of planner.decideMissing()) add(decision);
   const writes = [...pairs.filter(isSkipped), ...decidedPairs(wanted, decisions)];

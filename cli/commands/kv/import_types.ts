@@ -1,6 +1,7 @@
 /** Finds the pairs of an import that the leader would refuse for what an apply has recorded, before any of them is written. */
 import type { Pair } from "../../import/pair.ts";
 import type { Client } from "../../../src/client/client.ts";
+import type { DeployedPrefix } from "../../../src/client/keys/deployments.ts";
 import { readDeployments, readTypes } from "../../../src/client/keys/types.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { prefixEnd } from "../../../src/lib/bytes/key_order.ts";
@@ -23,9 +24,7 @@ export class ImportTypes {
       const range = { start, end: prefixEnd(start) };
       const read = await readTypes(client, range, { revision: null }).catch(nullIfForbidden);
       if (read === null) continue;
-      const deployed = await readDeployments(client, range);
-      const prefixes = deployed.map((one) => keyText(one.prefix));
-      return new ImportTypes(client, read.types ?? new Map(), prefixes);
+      return new ImportTypes(client, read.types ?? new Map(), await readDeployments(client, range));
     }
     return new ImportTypes(client, new Map(), []);
   }
@@ -33,9 +32,10 @@ export class ImportTypes {
   private constructor(
     private readonly client: Client,
     private readonly records: ReadonlyMap<string, KeyType>,
-    private readonly prefixes: readonly string[],
+    readonly prefixes: readonly DeployedPrefix[],
   ) {
     const { values } = this;
+    const names = prefixes.map((one) => keyText(one.prefix));
     const recorded = (this.recorded = new SortedKeys(records.keys()));
     this.keys = {
       recordOf: (key) => records.get(key) ?? null,
@@ -49,7 +49,7 @@ export class ImportTypes {
       valueOf: (key) => (values.has(key) ? (values.get(key) ?? null) : anyValue),
       keysAbove,
       keysBelow: (key) => recorded.below(key),
-      isDeployed: (key) => prefixes.some((one) => key.startsWith(one)),
+      isDeployed: (key) => names.some((one) => key.startsWith(one)),
     };
   }
 

@@ -14,6 +14,7 @@ import { kvCommand, messageOption } from "./hints.ts";
 import { eventBytesOf, warnOfLargeRevision } from "./large_revision.ts";
 import { isInteractive, printUndo } from "./undo.ts";
 import type { ReviewedPlan } from "../../../src/client/apply/apply.ts";
+import { InnerPrefixes, ownPart } from "../../../src/client/apply/owners.ts";
 import { isManaged } from "../../../src/client/apply/plan.ts";
 import type { Refusal } from "../../../src/client/apply/refusals.ts";
 import { type ChosenDeployment, chooseDeployment, restoreDeployment } from "../../../src/client/apply/rollback.ts";
@@ -41,12 +42,16 @@ export async function diffDeployments(request: DiffRequest, context: Context): P
   const [first, second, third] = request.deployment;
   if (third !== undefined) throw usageError("kv diff", "--deployment is given more than twice");
   using client = libraryClient(context);
-  const { deployed, target } = await choose(client, request, { subcommand: "diff", number: first });
+  const { deployed, target, prefixes } = await choose(client, request, { subcommand: "diff", number: first });
   const other =
     second === undefined ? null : (await choose(client, request, { subcommand: "diff", number: second })).target;
   const span = { from: target.revision, until: other?.revision ?? (await client.revision()) };
+  const innerBefore = new InnerPrefixes(prefixes, deployed.prefix, span.from);
+  const innerAfter = new InnerPrefixes(prefixes, deployed.prefix, span.until);
   async function* changes(): AsyncGenerator<Change, void, void> {
-    for await (const change of differences(client, { prefix: deployed.prefix }, span)) {
+    for await (const whole of differences(client, { prefix: deployed.prefix }, span)) {
+      const change = ownPart(whole, { before: innerBefore, after: innerAfter });
+      if (change === null) continue;
       // A key with a lease is no part of a deployment.
       const [before = null, after = null] = [change.before, change.after].map((one) =>
         one && isManaged(one) ? one : null,
@@ -96,14 +101,11 @@ async function* flattened<T>(parts: AsyncIterable<readonly T[]>): AsyncGenerator
   for await (const part of parts) yield* part;
 }
 
-function refusalError(
-  { reason, problem }: Refusal,
-  revision: number,
-  overwrite: ReturnType<typeof kvCommand>,
-): ProaError {
-  const remedy = reason === "hotfix" ? ["to overwrite them: ", overwrite] : ["put these keys again without a TTL"];
+function refusalError(refusal: Refusal, revision: number, overwrite: ReturnType<typeof kvCommand>): ProaError {
+  const { reason, problem } = refusal;
+  const remedy = "hint" in refusal ? refusal.hint : ["to overwrite them: ", overwrite];
   return new ProaError("PRECONDITION_FAILED", `Cannot revert: ${problem}`, {
-    hint: ["nothing was written; ", ...remedy],
+    hint: ["nothing was written; ", ...(typeof remedy === "string" ? [remedy] : remedy)],
     reason,
     revision,
   });

@@ -28,7 +28,7 @@ import { type Conflict, conflictsIn, type HistoryReader } from "./conflicts.ts";
 import { adoptableIn, hotfixesIn } from "./hotfixes.ts";
 import { type Plan, planApply, type PlannedKey, rewritableIn, type WantedKeys } from "./plan.ts";
 import { neighboursOf } from "./records.ts";
-import { hotfixRefusal, type Refusal, shrinkRefusalOf, unwritableRefusal } from "./refusals.ts";
+import { hotfixRefusal, intrusionRefusal, type Refusal, shrinkRefusalOf, unwritableRefusal } from "./refusals.ts";
 import {
   type Additions,
   applyOperation,
@@ -265,6 +265,7 @@ function refusalOf(request: ApplyRequest, { plan, hotfixes }: Pick<ReviewedPlan,
   const { allowShrink = false, failOnHotfix = request.ifRevision === null } = request;
   return (
     request.refusalOf?.(plan) ??
+    intrusionRefusal(plan.intrusions) ??
     (allowShrink ? null : shrinkRefusalOf(plan)) ??
     unwritableRefusal(plan.skipped) ??
     (failOnHotfix ? hotfixRefusal(hotfixes ?? []) : null)

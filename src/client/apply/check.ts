@@ -131,7 +131,7 @@ async function record(client: CheckClient, applied: CheckedApply, check: CheckSt
 async function deployedPrefixOf(client: CheckClient, { wanted, pin }: CheckedApply): Promise<DeployedPrefix> {
   const { prefix } = wanted;
   const prefixes = await readDeployments(client, { start: prefix, end: prefixEnd(prefix) }, pin.add({}));
-  return prefixes.find((one) => compareBytes(one.prefix, prefix) === 0) ?? { prefix, deployedAt: 0, deployments: [] };
+  return prefixes.find((one) => compareBytes(one.prefix, prefix) === 0) ?? { prefix, ownership: [], deployments: [] };
 }
 
 function inEffect(deployed: DeployedPrefix): StoredDeployment | null {

@@ -107,10 +107,7 @@ export async function rollBack(
     throw new NotAppliedError("PRECONDITION_FAILED", `Cannot roll back: ${refusal.problem}`, {
       reason: refusal.reason,
       revision,
-      hint:
-        refusal.reason === "hotfix"
-          ? "pass failOnHotfix: false to overwrite them"
-          : "put these keys again without a TTL",
+      hint: "hint" in refusal ? refusal.hint : "pass failOnHotfix: false to overwrite them",
     });
   }
   const { plan, hotfixes } = outcome.kind === "done" ? outcome : { plan: null, hotfixes: null };

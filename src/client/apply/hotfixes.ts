@@ -1,7 +1,7 @@
 /**
  * Finds the hotfixes among the keys of a plan. An apply marks its revision as a deployment, so a key whose last write lacks
  * that mark was changed outside of a deployment. The mark lasts as long as the version, whatever the history retains.
- * The keys of another deployed prefix have the same protection (owners.ts).
+ * Before the first deployment of a prefix, the keys of the deployed prefix around it have the same protection.
  */
 import { compareBytes } from "../../lib/bytes/key_order.ts";
 import { displayKey } from "../../lib/text/key_text.ts";
@@ -11,8 +11,11 @@ import { deployedRevisions, type LastWriteOptions, withHotfix, withLastWrite, wi
 import type { Conflict } from "./conflicts.ts";
 import type { Plan, PlannedKey } from "./plan.ts";
 
-interface Changes extends Pick<Plan, "foreignKeys"> {
-  readonly changes: readonly Pick<PlannedKey, "key" | "retypedFrom">[];
+interface Changes {
+  /** The prefix whose input makes the changes. Absent for an input that names whole keys. */
+  readonly prefix?: Uint8Array | undefined;
+  readonly outer: Plan["outer"];
+  readonly changes: readonly Pick<PlannedKey, "key" | "modRevision" | "retypedFrom">[];
 }
 
 /**
@@ -21,24 +24,28 @@ interface Changes extends Pick<Plan, "foreignKeys"> {
  */
 export async function hotfixesIn(
   store: OperationRunner,
-  { changes, foreignKeys }: Changes,
+  { prefix, outer, changes }: Changes,
   options: LastWriteOptions,
 ): Promise<readonly Conflict<Uint8Array>[]> {
   const { retyped = [], other = [] } = Object.groupBy(changes, (one) => (one.retypedFrom ? "retyped" : "other"));
-  const found = [...(await withHotfix(store, other, options)), ...(await withRollback(store, retyped, options))];
-  return withForeignWrites(store, { changes, foreignKeys }, found, options);
+  const found = [
+    ...(await withHotfix(store, other, { ...options, prefix })),
+    ...(await withRollback(store, retyped, options)),
+  ];
+  return withForeignWrites(store, { changes, outer }, found, options);
 }
 
-/** The hotfixes in `found`, and the last write of each other changed key that belongs to another prefix, in key order. */
+/** The hotfixes in `found`, and the last write of each other changed key that belongs to the outer prefix, in key order. */
 export async function withForeignWrites(
   store: OperationRunner,
-  { changes, foreignKeys }: Changes,
+  { changes, outer }: Changes,
   found: readonly { readonly item: { readonly key: Uint8Array }; readonly write: LastWrite }[],
   options: LastWriteOptions,
 ): Promise<readonly Conflict<Uint8Array>[]> {
-  const unreported = new Set(foreignKeys.length === 0 ? [] : changes.map(({ key }) => keyText(key)));
-  for (const { item } of found) unreported.delete(keyText(item.key));
-  const foreign = foreignKeys.filter(({ key }) => unreported.has(keyText(key)));
+  const reported = new Set(found.map(({ item }) => keyText(item.key)));
+  const foreign = changes.flatMap(({ key, modRevision }) =>
+    outer === null || modRevision === 0 || reported.has(keyText(key)) ? [] : { key, owner: outer },
+  );
   const writes = await withLastWrite(store, foreign, options, () => true);
   return [
     ...found.map(({ item, write }) => conflictOf(item.key, write)),

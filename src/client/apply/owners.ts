@@ -1,16 +1,14 @@
 /**
- * Decides to which deployed prefix a key belongs, where one such prefix lies inside another. A key belongs to the innermost
- * prefix, unless a deployment of an outer prefix has written the key since the last deployment of that prefix.
+ * Decides to which deployed prefix a key belongs: the innermost prefix around it that is an owner. The store records when a
+ * prefix is an owner (src/store/past/journal.ts), so neither the keys nor their writes matter here. Pure.
  */
-import { compareBytes, isPrefixOf, prefixEnd } from "../../lib/bytes/key_order.ts";
-import type { CallOptions, OperationRunner } from "../calls.ts";
-import type { DeployedPrefix } from "../keys/deployments.ts";
-import { readDeployments } from "../keys/types.ts";
-import { deployedRevisions } from "../last_write.ts";
+import { compareBytes, isPrefixOf } from "../../lib/bytes/key_order.ts";
+import type { Ownership } from "../../wire/mod.ts";
+import type { Difference } from "../keys/revert.ts";
 
-interface StoredKey {
-  readonly key: Uint8Array;
-  readonly modRevision: number;
+export interface Owner {
+  readonly prefix: Uint8Array;
+  readonly ownership: Ownership;
 }
 
 /** A key that belongs to the deployments of `owner`. */
@@ -19,40 +17,62 @@ export interface ForeignKey {
   readonly owner: Uint8Array;
 }
 
-/** The deployed prefixes that overlap `prefix`, innermost first. A prefix whose only deployments were undone is left out. */
-export async function deployedAround(
-  store: OperationRunner,
-  prefix: Uint8Array,
-  options: CallOptions,
-): Promise<readonly DeployedPrefix[]> {
-  const all = await readDeployments(store, { start: prefix, end: prefixEnd(prefix) }, options);
-  return all.filter(({ deployments }) => deployments[0]?.number !== 0 || deployments.at(-1)?.number !== 1).reverse();
+const slash = "/".charCodeAt(0);
+
+/** Without `revision`, whether the prefix is an owner now. */
+export function isOwnerAt({ ownership }: Owner, revision = Number.MAX_SAFE_INTEGER): boolean {
+  return ownership.some(({ from, to }) => from <= revision && revision < (to ?? Infinity));
 }
 
-/** Those of `keys` that belong to another prefix than `prefix`. They are stored at `revision`, without a lease. */
-export async function foreignKeysIn(
-  store: OperationRunner,
-  state: {
-    readonly prefix: Uint8Array;
-    readonly prefixes: readonly DeployedPrefix[];
-    readonly revision: number;
-    readonly keys: readonly StoredKey[];
-  },
-  options: CallOptions,
-): Promise<readonly ForeignKey[]> {
-  const { prefix, prefixes, revision } = state;
-  const isOther = (one: DeployedPrefix): boolean => compareBytes(one.prefix, prefix) !== 0;
-  if (!prefixes.some(isOther)) return [];
-  const keys = state.keys.map(({ key, modRevision }) => {
-    const around = prefixes.filter((one) => isPrefixOf(one.prefix, key));
-    return { key, modRevision, innermost: around[0], writer: around.find((one) => one.deployedAt >= modRevision) };
-  });
-  const contested = keys.filter(({ innermost, writer }) => writer !== undefined && writer !== innermost);
-  const marked = await deployedRevisions(store, { revision, keys: contested }, options);
-  return keys.flatMap(({ key, modRevision, innermost, writer }) => {
-    // A rollback has a record, but no mark.
-    const isDeployed = marked.has(modRevision) || writer?.deployments.some((one) => one.revision === modRevision);
-    const owner = isDeployed === true ? (writer ?? innermost) : innermost;
-    return owner !== undefined && isOther(owner) ? { key, owner: owner.prefix } : [];
-  });
+/** `prefixes` are in key order, as the store lists them. Null if no deployed prefix owns the key. */
+export function ownerOf<One extends Owner>(prefixes: readonly One[], key: Uint8Array, revision?: number): One | null {
+  return prefixes.findLast((one) => isPrefixOf(one.prefix, key) && isOwnerAt(one, revision)) ?? null;
+}
+
+/** The owners inside a prefix at one revision. Their keys are no part of that prefix's deployments. */
+export class InnerPrefixes {
+  /** In key order. */
+  readonly all: readonly Uint8Array[];
+  /** The owner around the prefix, if the prefix is not an owner itself. */
+  readonly outer: Uint8Array | null;
+
+  constructor(prefixes: readonly Owner[], prefix: Uint8Array, revision?: number) {
+    this.all = prefixes
+      .filter((one) => one.prefix.length > prefix.length && isPrefixOf(prefix, one.prefix) && isOwnerAt(one, revision))
+      .map((one) => one.prefix);
+    const owner = ownerOf(prefixes, prefix, revision)?.prefix ?? prefix;
+    this.outer = owner.length < prefix.length ? owner : null;
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.all.some((inner) => isPrefixOf(inner, key));
+  }
+
+  /** Those of `items` that lie inside an inner prefix, or are a value or a null in place of its folder. */
+  intrusionsOf(items: readonly { readonly key: Uint8Array }[]): readonly ForeignKey[] {
+    return items.flatMap(({ key }) => {
+      const owner = this.all.findLast(
+        (inner) => isPrefixOf(inner, key) || (isPrefixOf(key, inner) && inner[key.length] === slash),
+      );
+      return owner === undefined ? [] : { key, owner };
+    });
+  }
+
+  equals({ all }: InnerPrefixes): boolean {
+    return all.length === this.all.length && all.every((one, at) => compareBytes(one, this.all[at] ?? one) === 0);
+  }
+}
+
+/**
+ * A difference between two states of a prefix, without the sides that inner prefixes own; null if nothing remains. A key that has
+ * moved to an inner prefix and differs remains whole, because it prevents the rollback.
+ */
+export function ownPart(
+  change: Difference,
+  inner: Readonly<Record<"before" | "after", InnerPrefixes>>,
+): Difference | null {
+  const { key, before, after, types } = change;
+  if (!inner.before.has(key)) return inner.after.has(key) && (before ?? types?.before ?? null) === null ? null : change;
+  if (inner.after.has(key) || (after ?? types?.after ?? null) === null) return null;
+  return { key, before: null, after, types: types?.after ? { before: null, after: types.after } : undefined };
 }

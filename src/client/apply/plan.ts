@@ -10,11 +10,11 @@ import type { CallOptions, OperationRunner, RangeOptions } from "../calls.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import type { RangePage } from "../keys/operations.ts";
 import type { Selection } from "../keys/selection.ts";
-import { readTypes } from "../keys/types.ts";
+import { readDeployments, readTypes } from "../keys/types.ts";
 import { lockPrefix } from "../leases/lock_entries.ts";
 import { isProtected } from "../leases/protected_keys.ts";
 import { NotAppliedError } from "../outcomes.ts";
-import { deployedAround, type ForeignKey, foreignKeysIn } from "./owners.ts";
+import { type ForeignKey, InnerPrefixes } from "./owners.ts";
 import { type KeyDecision, type KeyFate, Planner, type WantedPut, type WantedPuts } from "./planner.ts";
 import { type NullChange, type PlannedRecord, RecordPlanner } from "./records.ts";
 
@@ -23,8 +23,6 @@ export type { KeyFate, WantedPut } from "./planner.ts";
 /** What a prefix should hold. All keys begin with `prefix`, and no put has `ttlMs`. */
 export interface WantedKeys extends WantedPuts {
   readonly prefix: Uint8Array;
-  /** Whether the keys are an earlier state of the prefix, which also has the keys of the deployed prefixes inside it. */
-  readonly isEarlierState?: boolean | undefined;
 }
 
 export interface PlannedKey {
@@ -42,7 +40,7 @@ export interface PlannedKey {
 export interface Plan {
   /** The revision that was read. */
   readonly revision: number;
-  /** The prefix without the keys of locks, and without the inner prefixes that are left to their own deployments. */
+  /** The prefix without the keys of locks, and without the deployed prefixes inside it. */
   readonly ranges: readonly KeyRange[];
   /** The stored and the added keys of these ranges, in order. */
   readonly keys: readonly PlannedKey[];
@@ -54,9 +52,14 @@ export interface Plan {
   readonly records: readonly PlannedRecord[];
   /** Whether the prefix has any record. */
   readonly isRecorded: boolean;
-  /** The stored keys of the ranges that belong to the deployments of another prefix. */
-  readonly foreignKeys: readonly ForeignKey[];
+  readonly prefix: Uint8Array;
+  /** The deployed prefix that owns the stored keys until the first deployment of `prefix`. */
+  readonly outer: Uint8Array | null;
+  /** The wanted keys and nulls that belong to a deployed prefix inside `prefix`. They are not planned. */
+  readonly intrusions: readonly ForeignKey[];
 }
+
+type RangesPlan = Omit<Plan, "prefix" | "outer" | "intrusions">;
 
 interface PlanMoment {
   /** Null for the current revision. */
@@ -86,37 +89,21 @@ export async function planApply(
 ): Promise<Plan> {
   assertPlannable(wanted);
   const { prefix, puts, kept = [], nulls = [] } = wanted;
-  const whole = await planRanges(store, wanted, rangesOf(prefix, []), { revision: asked, options });
-  const { revision } = whole;
-  // Read after the keys, so that no key is newer than the list.
-  const prefixes = await deployedAround(store, prefix, options);
-  const keys = managedKeysOf(whole).filter(({ modRevision }) => modRevision > 0);
-  const foreignKeys = await foreignKeysIn(store, { prefix, prefixes, revision, keys }, options);
-  const spared = sparedPrefixes(wanted, { keys, foreignKeys });
-  if (spared.length === 0) return { ...whole, foreignKeys };
-  const isOwn = ({ key }: { readonly key: Uint8Array }): boolean => !spared.some((inner) => isPrefixOf(inner, key));
-  const own = { prefix, puts: puts.filter(isOwn), kept, nulls: nulls.filter(isOwn) };
-  const plan = await planRanges(store, own, rangesOf(prefix, spared), { revision, options });
-  return { ...plan, foreignKeys: foreignKeys.filter(isOwn) };
-}
-
-/**
- * The inner prefixes that have deployments of their own, and that the wanted keys do not claim. An input claims a prefix by a
- * key inside it, or by a value or a null in place of its folder. A rollback claims a prefix in which the outer prefix has a key.
- */
-function sparedPrefixes(
-  { prefix, puts, nulls = [], isEarlierState = false }: WantedKeys,
-  { keys, foreignKeys }: { readonly keys: readonly PlannedKey[]; readonly foreignKeys: readonly ForeignKey[] },
-): readonly Uint8Array[] {
-  const inner = foreignKeys.filter(({ owner }) => owner.length > prefix.length);
-  if (inner.length === 0) return [];
-  const innerKeys = new Set(inner.map(({ key }) => keyText(key)));
-  const claims = isEarlierState
-    ? keys.map(({ key }) => keyText(key)).filter((key) => !innerKeys.has(key))
-    : [...puts, ...nulls].map(({ key }) => keyText(key));
-  return [...new Set(inner.map(({ owner }) => keyText(owner)))]
-    .filter((owner) => !claims.some((key) => key.startsWith(owner) || owner.startsWith(`${key}/`)))
-    .map((owner) => keyBytes(owner));
+  const innerAt = async (revision: number | null): Promise<InnerPrefixes> => {
+    const prefixes = await readDeployments(store, { start: prefix, end: prefixEnd(prefix) }, options);
+    return new InnerPrefixes(prefixes, prefix, revision ?? undefined);
+  };
+  const planAround = (inner: InnerPrefixes, revision: number | null): Promise<RangesPlan> => {
+    const isOwn = ({ key }: { readonly key: Uint8Array }): boolean => !inner.has(key);
+    const own = { prefix, puts: puts.filter(isOwn), kept, nulls: nulls.filter(isOwn) };
+    return planRanges(store, own, rangesOf(prefix, inner.all), { revision, options });
+  };
+  const expected = await innerAt(asked);
+  const first = await planAround(expected, asked);
+  // A prefix may have been deployed between the two reads. One that is deployed later fails the comparisons of the plan.
+  const inner = asked === null ? await innerAt(first.revision) : expected;
+  const plan = inner.equals(expected) ? first : await planAround(inner, first.revision);
+  return { ...plan, prefix, outer: inner.outer, intrusions: inner.intrusionsOf([...puts, ...nulls]) };
 }
 
 async function planRanges(
@@ -124,7 +111,7 @@ async function planRanges(
   wanted: WantedKeys,
   ranges: readonly KeyRange[],
   { revision, options }: PlanMoment,
-): Promise<Omit<Plan, "foreignKeys">> {
+): Promise<RangesPlan> {
   const planner = new Planner("apply", wanted);
   let recorder: RecordPlanner | undefined;
   const keys: PlannedKey[] = [];
@@ -210,9 +197,9 @@ function assertPlannable({ prefix, puts }: WantedKeys): void {
   }
 }
 
-function rangesOf(prefix: Uint8Array, spared: readonly Uint8Array[]): readonly KeyRange[] {
+function rangesOf(prefix: Uint8Array, inner: readonly Uint8Array[]): readonly KeyRange[] {
   if (!isManaged({ key: prefix, lease: 0 })) return [];
-  const holes = [...spared, ...(isPrefixOf(prefix, locks) ? [locks] : [])];
+  const holes = [...inner, ...(isPrefixOf(prefix, locks) ? [locks] : [])];
   const ranges: KeyRange[] = [];
   let start = prefix;
   for (const hole of holes.sort((a, b) => compareBytes(a, b))) {
@@ -251,7 +238,7 @@ function isChange({ fate }: Pick<PlannedKey, "fate">): boolean {
 }
 
 /** The transaction of a plan relies on these conditions. */
-function assertConsistent({ revision, keys, changes }: Omit<Plan, "foreignKeys">): void {
+function assertConsistent({ revision, keys, changes }: RangesPlan): void {
   let previous: Uint8Array | null = null;
   for (const { key, modRevision } of keys) {
     assert(previous === null || compareBytes(previous, key) < 0, "a key was planned twice");

@@ -1,6 +1,9 @@
 /** Decides whether a plan would lose keys or leave them unwritten. The command and the library add the hints that name an option. */
-import { displayKey } from "../../lib/text/key_text.ts";
+import { type HintPart, proa } from "../../lib/errors.ts";
+import { displayKey, isTypableKey, percentEncode, utf8Text } from "../../lib/text/key_text.ts";
+import { optionWords, prefixFlags } from "../../lib/text/shell_quote.ts";
 import type { Conflict } from "./conflicts.ts";
+import type { ForeignKey } from "./owners.ts";
 import { managedKeysOf, type Plan, type SkippedKey } from "./plan.ts";
 
 /** Why a plan is not written. `problem` follows "Cannot apply: " or "Cannot import: ". */
@@ -9,7 +12,7 @@ export type Refusal = InputRefusal | { readonly reason: "hotfix"; readonly probl
 /** A refusal that an import has too. */
 export type InputRefusal =
   | { readonly reason: "shrink"; readonly problem: string }
-  | { readonly reason: "unwritable_key"; readonly problem: string; readonly hint: string };
+  | { readonly reason: "unwritable_key"; readonly problem: string; readonly hint: string | readonly HintPart[] };
 
 /** An input may always delete this many keys. */
 const freeDeletesMax = 5;
@@ -46,6 +49,30 @@ export function unwritableRefusal(skipped: readonly SkippedKey[]): InputRefusal 
     if (keys.length > 0) return { reason: "unwritable_key", problem: `${problem}: ${namesOf(keys)}`, hint };
   }
   return null;
+}
+
+/** No option overrides it: only the delete of the inner prefix gives its keys to the outer prefix. */
+export function intrusionRefusal(
+  intrusions: readonly ForeignKey[],
+  remedy = "remove them from the input",
+): (InputRefusal & { readonly reason: "unwritable_key" }) | null {
+  const owner = intrusions[0]?.owner;
+  if (owner === undefined) return null;
+  const keys = intrusions.filter((one) => one.owner === owner);
+  const end = proa`kv del ${prefixWords(owner)} ${prefixFlags(utf8Text(owner))} --ignore-missing`;
+  return {
+    reason: "unwritable_key",
+    problem: `these keys belong to the deployed prefix ${displayKey(owner)}: ${namesOf(keys)}`,
+    hint: [`${remedy}; to give up that prefix, delete all its keys: `, end],
+  };
+}
+
+/** The options that select the prefix in a suggested command. */
+export function prefixWords(prefix: Uint8Array): readonly string[] {
+  const text = utf8Text(prefix);
+  return text !== null && isTypableKey(text)
+    ? optionWords("prefix", text)
+    : [...optionWords("prefix", percentEncode(prefix)), "--key-encoding", "percent"];
 }
 
 export function hotfixRefusal(hotfixes: readonly Conflict<Uint8Array>[]): Refusal | null {

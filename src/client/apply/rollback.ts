@@ -4,8 +4,9 @@
  */
 import { nullIfFailed, proa, type Hint } from "../../lib/errors.ts";
 import { compareBytes, prefixEnd } from "../../lib/bytes/key_order.ts";
-import { displayKey, isTypableKey, percentEncode, utf8Text } from "../../lib/text/key_text.ts";
-import { optionWords, prefixFlags } from "../../lib/text/shell_quote.ts";
+import { displayKey, utf8Text } from "../../lib/text/key_text.ts";
+import { prefixFlags } from "../../lib/text/shell_quote.ts";
+import { sameKeyType } from "../../lib/documents/value_types.ts";
 import { featureLevels, keyBytes, keyText, type StoredDeployment } from "../../wire/mod.ts";
 import type { Admin } from "../admin.ts";
 import type { CallOptions } from "../calls.ts";
@@ -18,7 +19,9 @@ import { NotAppliedError } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { applyKeys, type ApplyOutcome, type ApplyPorts, type ApplyRequest } from "./apply.ts";
 import { withForeignWrites } from "./hotfixes.ts";
-import { isManaged, type WantedKeys, type WantedPut } from "./plan.ts";
+import { InnerPrefixes } from "./owners.ts";
+import { isManaged, type Plan, type WantedKeys, type WantedPut } from "./plan.ts";
+import { intrusionRefusal, prefixWords, type Refusal, unwritableRefusal } from "./refusals.ts";
 
 export type RollbackClient = ApplyPorts["store"] & Pick<KeyStore, "scan"> & { readonly admin: Pick<Admin, "status"> };
 
@@ -26,6 +29,8 @@ export type RollbackClient = ApplyPorts["store"] & Pick<KeyStore, "scan"> & { re
 export interface ChosenDeployment {
   readonly deployed: DeployedPrefix;
   readonly target: StoredDeployment;
+  /** The deployed prefixes in and around that prefix. */
+  readonly prefixes: readonly DeployedPrefix[];
 }
 
 /** Without `number`, the deployment that the one in effect has replaced. Rejects with NOT_FOUND or UPGRADE_NEEDED. */
@@ -43,7 +48,7 @@ export async function chooseDeployment(
   if (deployed === undefined) throw await noDeploymentsError(client, { prefix, prefixes, action }, options);
   const wanted = number ?? previousNumber(deployed);
   const target = numbered(deployed, wanted);
-  if (target !== null) return { deployed, target };
+  if (target !== null) return { deployed, target, prefixes };
   const kept = listDeployments([deployed]).map((one) => one.number);
   const name = displayKey(prefix);
   const list = ["to list the deployments: ", listCommand(prefix)];
@@ -107,20 +112,13 @@ function listCommand(prefix: Uint8Array) {
   return proa`kv history ${prefixWords(prefix)} --deployments`;
 }
 
-function prefixWords(prefix: Uint8Array): readonly string[] {
-  const text = utf8Text(prefix);
-  return text !== null && isTypableKey(text)
-    ? optionWords("prefix", text)
-    : [...optionWords("prefix", percentEncode(prefix)), "--key-encoding", "percent"];
-}
-
 /**
  * Here, a hotfix is a key that differs from the deployment in effect, so the keys of an earlier rollback are none. A hotfix that
  * this deployment has left in place remains one, such as a key that its input has only with `if_absent`.
  */
 export async function restoreDeployment(
   { client, clock }: { readonly client: RollbackClient; readonly clock: ClientClock },
-  { deployed, target }: ChosenDeployment,
+  { deployed, target, prefixes }: ChosenDeployment,
   request: Pick<ApplyRequest, "dryRun" | "message" | "failOnHotfix">,
   limits: CallOptions,
 ): Promise<ApplyOutcome> {
@@ -130,7 +128,7 @@ export async function restoreDeployment(
   });
   const { prefix } = deployed;
   const current = numbered(deployed, numberAt(deployed));
-  const wanted = await keysAt(client, prefix, target.revision, options);
+  const wanted = await keysToRestore(client, { deployed, target, prefixes }, options);
   const findHotfixes: ApplyRequest["findHotfixes"] = async (plan) => {
     const { changes, revision } = plan;
     const read = { ...options, revision };
@@ -143,7 +141,7 @@ export async function restoreDeployment(
       return deployedValues !== null && isSame ? "same" : "differing";
     });
     const older = same.filter(({ modRevision, retypedFrom }) => modRevision < (current?.revision ?? 0) && !retypedFrom);
-    const left = (await withHotfix(client, older, read)).filter(({ write }) => !write.isDelete);
+    const left = (await withHotfix(client, older, { ...read, prefix })).filter(({ write }) => !write.isDelete);
     // If the deployment in effect is no longer kept, only the mark of a write tells that it was deployed.
     const found = await withLastWrite(
       client,
@@ -154,21 +152,54 @@ export async function restoreDeployment(
     return withForeignWrites(client, plan, [...found, ...left], read);
   };
   const rollback = { ifRevision: null, requestId: null, noAdopt: true, allowShrink: true, restores: target.number };
-  return applyKeys(
-    { store: client, clock },
-    { ...wanted, isEarlierState: true, ...request, ...rollback, findHotfixes },
-    options,
-  );
+  const refusalOf = ({ intrusions, skipped }: Plan): Refusal | null => {
+    const leased = unwritableRefusal(skipped);
+    return (
+      intrusionRefusal(intrusions, `apply the files of deployment ${target.number} without them`) ??
+      (leased?.reason === "unwritable_key" ? { ...leased, hint: "put these keys again without a TTL" } : null)
+    );
+  };
+  return applyKeys({ store: client, clock }, { ...wanted, ...request, ...rollback, refusalOf, findHotfixes }, options);
+}
+
+/**
+ * The keys that the prefix owned at the deployment. Those that have since moved to an inner prefix are left out if they are
+ * unchanged. The others remain, so the rollback is refused instead of restoring only a part of the deployment.
+ */
+async function keysToRestore(
+  client: RollbackClient,
+  { deployed: { prefix }, target, prefixes }: ChosenDeployment,
+  options: CallOptions,
+): Promise<WantedKeys> {
+  const { puts, nulls } = await keysAt(client, prefix, target.revision, options);
+  const then = new InnerPrefixes(prefixes, prefix, target.revision);
+  const owned = [...puts, ...nulls].filter(({ key }) => !then.has(key));
+  const moved = new Set(new InnerPrefixes(prefixes, prefix).intrusionsOf(owned).map(({ key }) => keyText(key)));
+  const now = moved.size === 0 ? null : await keysAt(client, prefix, undefined, options);
+  const current = new Map([...(now?.nulls ?? []), ...(now?.puts ?? [])].map((one) => [keyText(one.key), one]));
+  const isWanted = (item: WantedPut | WantedNull): boolean => {
+    const stored = moved.has(keyText(item.key)) ? current.get(keyText(item.key)) : undefined;
+    return !then.has(item.key) && (stored === undefined || !isSameItem(item, stored));
+  };
+  return { prefix, puts: puts.filter(isWanted), nulls: nulls.filter(isWanted) };
+}
+
+type WantedNull = NonNullable<WantedKeys["nulls"]>[number];
+
+function isSameItem(a: WantedPut | WantedNull, b: WantedPut | WantedNull): boolean {
+  if (!sameKeyType(a.type ?? null, b.type ?? null)) return false;
+  return "value" in a && "value" in b ? compareBytes(a.value, b.value) === 0 : !("value" in a || "value" in b);
 }
 
 /** The keys of the prefix at `revision`, which include those that its deployment has only left in place. */
 async function keysAt(
   client: RollbackClient,
   prefix: Uint8Array,
-  revision: number,
+  revision: number | undefined,
   options: CallOptions,
-): Promise<WantedKeys> {
-  const { types } = await readTypes(client, { start: prefix, end: prefixEnd(prefix) }, { revision }, options);
+): Promise<Required<Omit<WantedKeys, "kept">>> {
+  const range = { start: prefix, end: prefixEnd(prefix) };
+  const { types } = await readTypes(client, range, { revision: revision ?? null }, options);
   const puts: WantedPut[] = [];
   for await (const item of client.scan({ prefix }, { ...options, revision })) {
     const type = types?.get(keyText(item.key));

@@ -9,6 +9,7 @@ import {
   restoresNone,
   type StoredDeployment,
 } from "../../wire/mod.ts";
+import { isOwnerAt } from "../apply/owners.ts";
 
 /** A prefix with its deployments and rollbacks, newest first. */
 export type DeployedPrefix = DeploymentsResponse["prefixes"][number];
@@ -86,7 +87,11 @@ export function restoredBy(
   // Such a revert keeps the changes of the newer deployments.
   if (deployed === undefined || numberAt(deployed, until) !== numberAt(deployed)) return null;
   const number = numberAt(deployed, from);
-  return number === numberAt(deployed) ? null : { prefix: deployed.prefix, restores: number ?? restoresNone };
+  // The undo of the delete of a prefix makes that prefix an owner again.
+  const isRevived = number !== null && isOwnerAt(deployed, from) && !isOwnerAt(deployed, until) && !isOwnerAt(deployed);
+  return number === numberAt(deployed) && !isRevived
+    ? null
+    : { prefix: deployed.prefix, restores: number ?? restoresNone };
 }
 
 function endsAt(prefix: Uint8Array, end: Uint8Array | null): boolean {

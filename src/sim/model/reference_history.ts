@@ -1,7 +1,16 @@
 /** Computes the expected responses to queries from the complete list of changes. */
 import { isDeepStrictEqual } from "node:util";
 import type { KeyType } from "../../lib/documents/value_types.ts";
-import { around, deployedUpTo, inEffectAt, showsAny, floorOf, overlapping, type Past } from "./reference_past.ts";
+import {
+  around,
+  deployedUpTo,
+  inEffectAt,
+  showsAny,
+  floorOf,
+  overlapping,
+  ownsAt,
+  type Past,
+} from "./reference_past.ts";
 import type { Turn } from "../../wire/mod.ts";
 import type {
   RangeHistoryQuery,
@@ -56,7 +65,7 @@ export function expectedResponse(
       const { prefix } = past;
       const isWhole = query.start <= prefix && spanOfPrefix(prefix).end <= query.end;
       const deployments = past.deployments.map((one) => (isWhole ? one : { ...one, author: "", message: "" }));
-      return { prefix, deployedAt: deployedUpTo(past, Infinity), deployments };
+      return { prefix, ownership: past.ownership, deployments };
     });
     return { revision, prefixes: listed };
   }
@@ -189,7 +198,9 @@ export function sparedDeletes(view: HistoricalView, revision: number): Past["spa
     const erased = keptChanges(view, key).filter((change) => change.revision <= revision);
     const last = erased.at(-1);
     if (last?.version !== null || last.annotation?.isDeployment === true) return [];
-    if (pasts.some((past) => (inEffectAt(past, revision)?.revision ?? 0) >= last.revision)) return [];
+    const accepts = (past: Past, at = inEffectAt(past, revision)?.revision ?? 0): boolean =>
+      at >= last.revision && pasts.findLast((one) => ownsAt(one, at)) === past;
+    if (pasts.some((past) => accepts(past))) return [];
     const wasDeployed = ({ version, revision: at }: Change, past: Past): boolean =>
       version?.lease === 0
         ? version.createRevision <= deployedUpTo(past, (all.find((one) => one.revision > at)?.revision ?? 0) - 1)

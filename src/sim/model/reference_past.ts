@@ -1,7 +1,7 @@
 /** The recorded types and the kept deployments: an independent model of src/store/key_types.ts and src/store/past. */
 import { isDeepStrictEqual } from "node:util";
 import type { KeyType } from "../../lib/documents/value_types.ts";
-import { type CheckState, restoresNone } from "../../wire/mod.ts";
+import { type CheckState, type Ownership, restoresNone } from "../../wire/mod.ts";
 import { isIn, type KeySpan, spanOfPrefix } from "../workload/operations.ts";
 import type { Deployment } from "../workload/queries.ts";
 import type { DeploymentRecord, TypeEntry } from "../workload/records.ts";
@@ -20,6 +20,7 @@ export interface Past {
   readonly lastNumber: number;
   /** The revision of the newest deployment or rollback up to the floor. */
   readonly deployedAt: number;
+  readonly ownership: Ownership;
   /** The deletes by hand that an erasure has spared. */
   readonly spared: readonly { readonly key: string; readonly revision: number }[];
   /** With the rollbacks, newest first. */
@@ -67,6 +68,7 @@ export function withDeployment(
     floor: origin.revision - 1,
     lastNumber: 0,
     deployedAt: 0,
+    ownership: [],
     spared: [],
     deployments: [],
     edits: [],
@@ -82,9 +84,31 @@ export function withDeployment(
       : { number: lastNumber, isRollback, ...(check && { check }), undoneTo: 0, ...origin },
     ...old.deployments.map((one) => (one.number === restored && undoneTo === 0 ? checked(one, "accepted") : one)),
   ];
-  return [...pasts.filter((one) => one !== old), { ...old, lastNumber, deployments }].sort((a, b) =>
-    a.prefix < b.prefix ? -1 : 1,
-  );
+  const endsFirst = restored === 0 && inEffectAt(old, Infinity)?.revision === old.ownership.at(-1)?.from;
+  const isOwner = !isRollback || (undoneTo > 0 ? ownsAt(old, undoneTo) : restored > 0 || (ownsAt(old) && !endsFirst));
+  const changed = withOwnership({ ...old, lastNumber, deployments }, isOwner, origin.revision);
+  return [...pasts.filter((one) => one !== old), changed].sort((a, b) => (a.prefix < b.prefix ? -1 : 1));
+}
+
+/** `pasts` after the delete of a span, which leaves the store at `revision`. */
+export function withRangeDelete(pasts: readonly Past[], { start, end }: KeySpan, revision: number): readonly Past[] {
+  const ended = pasts.find((past) => past.prefix === start && spanOfPrefix(start).end === end && ownsAt(past));
+  return ended === undefined
+    ? pasts
+    : pasts.map((past) => (past === ended ? withOwnership(past, false, revision) : past));
+}
+
+/** Whether the prefix is an owner at `revision`, or else now. */
+export function ownsAt({ ownership }: Pick<Past, "ownership">, revision = Infinity): boolean {
+  return ownership.some(({ from, to }) => from <= revision && (to === null || revision < to));
+}
+
+function withOwnership(past: Past, isOwner: boolean, revision: number): Past {
+  if (isOwner === ownsAt(past)) return past;
+  const closed = past.ownership.map(({ from, to }) => ({ from, to: to ?? revision }));
+  const spans = isOwner ? [...closed, { from: revision, to: null }] : closed;
+  const [first, ...later] = spans.slice(-100);
+  return { ...past, ownership: first === undefined ? [] : [{ from: spans[0]?.from ?? 0, to: first.to }, ...later] };
 }
 
 /** `pasts` after the result of a check. */

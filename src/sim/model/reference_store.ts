@@ -44,6 +44,7 @@ import {
   withCheck,
   withDeployment,
   withFloor,
+  withRangeDelete,
   withTypes,
 } from "./reference_past.ts";
 import type { KeyType } from "../../lib/documents/value_types.ts";
@@ -336,6 +337,7 @@ export class ReferenceStore {
       for (const { key } of found) this.add({ key, version: null, revision, cause: "command" });
       if (found.length > 0 && span.end !== `${span.start}\0`)
         this.record({ types: Array.from(this.typesAt(span).keys(), (key) => ({ key, type: null })) });
+      this.pasts = withRangeDelete(this.pasts, span, this.revision);
       return found.length;
     }
     const { key, value, length } = command;

@@ -88,7 +88,7 @@ export interface ReadResponse {
   };
   readonly prefixes?: readonly {
     readonly prefix: string;
-    readonly deployedAt: number;
+    readonly ownership: wire.Ownership;
     readonly deployments: readonly Deployment[];
   }[];
 }
@@ -165,9 +165,9 @@ function decodeResult(query: ReadQuery, response: Uint8Array): ReadResponse {
     }
     case "deployments": {
       const { revision, prefixes } = wire.readDeploymentsResponse(reader);
-      const named = prefixes.map(({ prefix, deployedAt, deployments }) => ({
+      const named = prefixes.map(({ prefix, ownership, deployments }) => ({
         prefix: wire.keyText(prefix),
-        deployedAt,
+        ownership,
         deployments: deployments.map(({ second: _, ...deployment }) => deployment),
       }));
       return { revision, prefixes: named };

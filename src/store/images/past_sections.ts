@@ -3,7 +3,7 @@ import type { ByteReader } from "../../lib/bytes/byte_reader.ts";
 import type { ByteWriter } from "../../lib/bytes/byte_writer.ts";
 import { decode, fields, list, mapped, sized, u32, u53 } from "../../lib/bytes/codec.ts";
 import { CorruptError } from "../../lib/errors.ts";
-import { noBytes, optionalU53, shortBytes, storedDeployment } from "../../wire/mod.ts";
+import { noBytes, optionalU53, shortBytes, ownership, storedDeployment } from "../../wire/mod.ts";
 import { noRow, unattributed } from "../memory/mod.ts";
 import type { KeptRecord } from "../past/mod.ts";
 import type { StoreState } from "../store_state.ts";
@@ -45,6 +45,7 @@ const storedJournal = fields({
   floor: u53,
   lastNumber: u53,
   deployedAt: u53,
+  ownership,
   deployments: list(u32, storedDeployment),
   edits: list(u32, fields({ revision: u53, second: optionalU53, bytes: u53 })),
   gaps: list(u32, fields({ from: u53, to: endRevision })),

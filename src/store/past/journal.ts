@@ -2,7 +2,7 @@
 import { crc32 } from "../../lib/bytes/checksum.ts";
 import { compareBytes, isPrefixOf, prefixEnd } from "../../lib/bytes/key_order.ts";
 import { simulation } from "../../lib/simulation.ts";
-import type { CheckState, DeploymentsResponse, KeyRange } from "../../wire/mod.ts";
+import type { CheckState, DeploymentsResponse, KeyRange, Ownership } from "../../wire/mod.ts";
 import { hashOfNumbers, type RecordHash, StateHash } from "../state_hash.ts";
 import type { KeptVersion } from "./kept_versions.ts";
 
@@ -13,6 +13,8 @@ import type { KeptVersion } from "./kept_versions.ts";
 export const editLimits = { revisionsMax: 1000, bytesMax: 16 * 1024 * 1024, changeBytesMin: 1024 } as const;
 /** Rollbacks evict no deployment, so their records need their own limit. */
 const rollbacksMax = 100;
+/** A prefix can be deleted and deployed again without end. Beyond this many spans of ownership, the oldest two are joined. */
+const ownershipSpansMax = 100;
 
 export type KeptDeployment = DeploymentsResponse["prefixes"][number]["deployments"][number];
 
@@ -35,6 +37,7 @@ export interface JournalState {
   readonly floor: number;
   readonly lastNumber: number;
   readonly deployedAt: number;
+  readonly ownership: Ownership;
   readonly deployments: readonly KeptDeployment[];
   readonly edits: readonly Edit[];
   readonly gaps: readonly Span[];
@@ -55,6 +58,11 @@ export class Journal {
   private lastNumber = 0;
   /** The revision of the newest deployment or rollback up to the floor; 0 for none. */
   private deployedAt = 0;
+  /**
+   * A deployment or a rollback makes the prefix an owner. It remains one, whatever the floor, until the delete of exactly its
+   * range, or the undo of the deployment that made it one. Replaced, never changed.
+   */
+  ownership: Ownership = [];
   /** With the rollbacks. Replaced, never changed, like {@link gaps}. */
   deployments: readonly KeptDeployment[] = [];
   /**
@@ -80,6 +88,7 @@ export class Journal {
     const journal = new Journal(state.prefix, state.floor);
     journal.lastNumber = state.lastNumber;
     journal.deployedAt = state.deployedAt;
+    journal.ownership = state.ownership;
     journal.deployments = state.deployments;
     journal.gaps = state.gaps;
     for (const edit of state.edits) journal.addEdit({ ...edit, written: writtenAt(edit.revision) });
@@ -88,8 +97,8 @@ export class Journal {
 
   /** Unaffected by later changes. */
   get state(): JournalState {
-    const { prefix, floor, lastNumber, deployedAt, deployments, gaps } = this;
-    return { prefix, floor, lastNumber, deployedAt, deployments, gaps, edits: this.edits.slice() };
+    const { prefix, floor, lastNumber, deployedAt, ownership, deployments, gaps } = this;
+    return { prefix, floor, lastNumber, deployedAt, ownership, deployments, gaps, edits: this.edits.slice() };
   }
 
   get isEmpty(): boolean {
@@ -99,7 +108,8 @@ export class Journal {
   /** About the memory that it takes. */
   get bytes(): number {
     const texts = this.deployments.reduce((sum, { author, message }) => sum + author.length + message.length, 0);
-    return 512 + 2 * this.prefix.length + texts + 128 * (this.deployments.length + this.edits.length);
+    const records = this.deployments.length + this.edits.length + this.ownership.length;
+    return 512 + 2 * this.prefix.length + texts + 128 * records;
   }
 
   contains({ start, end }: KeyRange): boolean {
@@ -136,8 +146,26 @@ export class Journal {
     if (last?.to === Infinity) this.gaps = this.gaps.with(-1, { from: last.from, to: revision });
   }
 
+  isOwnerAt(revision: number): boolean {
+    return this.ownership.some(({ from, to }) => from <= revision && revision < (to ?? Infinity));
+  }
+
+  setOwner(isOwner: boolean, revision: number): void {
+    const { ownership } = this;
+    const last = ownership.at(-1);
+    if (last?.to === null) {
+      if (!isOwner) this.ownership = ownership.with(-1, { from: last.from, to: revision });
+    } else if (isOwner) {
+      const [oldest, next, ...later] = ownership;
+      const isFull = ownership.length >= ownershipSpansMax && oldest !== undefined && next !== undefined;
+      const kept = isFull ? [{ from: oldest.from, to: next.to }, ...later] : ownership;
+      this.ownership = [...kept, { from: revision, to: null }];
+    }
+  }
+
   addDeployment(origin: Omit<KeptDeployment, "number" | "isRollback" | "undoneTo">): void {
     this.resumeAt(origin.revision - 1);
+    this.setOwner(true, origin.revision);
     this.deployments = [...this.deployments, { ...origin, number: ++this.lastNumber, isRollback: false, undoneTo: 0 }];
   }
 
@@ -145,6 +173,9 @@ export class Journal {
   addRollback(rollback: Omit<KeptDeployment, "isRollback">): void {
     const { deployments } = this;
     if (rollback.number > this.lastNumber) return;
+    if (rollback.undoneTo > 0) this.setOwner(this.isOwnerAt(rollback.undoneTo), rollback.revision);
+    else if (rollback.number > 0) this.setOwner(true, rollback.revision);
+    else if (this.inEffectAt(Infinity) === this.ownership.at(-1)?.from) this.setOwner(false, rollback.revision);
     // The last rollback before a deployment stays, because it tells what that deployment has replaced.
     const evicted = deployments
       .filter((one, at) => one.isRollback && deployments[at + 1]?.isRollback !== false)
@@ -253,7 +284,8 @@ export class Journal {
     const deployments = [this.hashed.hash.hashHigh, this.hashed.hash.hashLow];
     const gaps = this.gaps.flatMap(({ from, to }) => [from, to === Infinity ? 0 : to]);
     const head = [crc32(this.prefix), this.floor, this.lastNumber, this.deployedAt, ...this.editsHash.numbers()];
-    return hashOfNumbers([...head, ...deployments, ...gaps]);
+    const ownership = this.ownership.flatMap(({ from, to }) => [from, to ?? 0]);
+    return hashOfNumbers([...head, ...deployments, ownership.length, ...ownership, ...gaps]);
   }
 
   private get numbered(): readonly KeptDeployment[] {

@@ -101,7 +101,7 @@ export class Past {
       const hidden = journal.isWithin(range) ? {} : { author: noAuthor, message: "" };
       return {
         prefix: journal.prefix,
-        deployedAt: journal.deployedUpTo(Infinity),
+        ownership: journal.ownership,
         deployments: journal.deployments.map((one) => ({ ...one, ...hidden })).reverse(),
       };
     });
@@ -119,6 +119,15 @@ export class Past {
     this.generation++;
     this.changed.add(journal);
     journal.recordCheck((one) => one.revision === revision, result);
+  }
+
+  /** After the delete of exactly its range, a prefix no longer owns its keys. That takes no revision, because it may have none. */
+  onRangeDelete(range: KeyRange): void {
+    const journal = this.isEmpty ? null : this.journalOf(range.start);
+    if (journal === null || !journal.isWithin(range) || !journal.contains(range)) return;
+    this.generation++;
+    this.changed.add(journal);
+    journal.setOwner(false, this.keys.revision);
   }
 
   /** Whether an erasure up to `revision` would drop anything of a journal. */
@@ -352,7 +361,7 @@ export class Past {
 
   /**
    * Before an erasure up to `revision`: spares the tombstone of a deployed key that was deleted by hand, so that the next apply
-   * still finds the hotfix. Drops the spared tombstone once a newer deployment is in effect.
+   * still finds the hotfix. Drops the spared tombstone once a newer deployment of its owner is in effect.
    */
   private spareDelete(key: KeyNumber, revision: number): void {
     const { kept } = this;
@@ -365,11 +374,15 @@ export class Past {
       kept.isValue(version)
         ? journals.some((one) => versions.metadata(version.row).createRevision <= one.deployedUpTo(version.end - 1))
         : this.isSpared(version);
+    const isAccepted = (journal: Journal): boolean => {
+      const deployed = journal.inEffectAt(revision);
+      return deployed >= last.revision && journals.find((one) => one.isOwnerAt(deployed)) === journal;
+    };
     const isHotfix =
       last.row !== noRow &&
       !kept.isValue(last) &&
       versions.attributionOf(last.row).annotation?.isDeployment !== true &&
-      journals.every((one) => one.inEffectAt(revision) < last.revision) &&
+      !journals.some(isAccepted) &&
       erased.some(wasDeployed);
     if (isHotfix) kept.unlist(last);
     const [first] = erased;

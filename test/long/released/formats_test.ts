@@ -153,7 +153,7 @@ test.each([
   withSample(single(`level_10/${file}`), async (cluster) => {
     const client = cluster.client();
     expect(await client.deployments("app/")).toMatchObject([
-      { number: 3, status: "rolled_back", message: "release 3", timeMs: Date.parse("2027-01-10T03:12:14Z") },
+      { number: 3, status: "rolled_back", message: "release 3", timeMs: Date.parse("2027-01-10T11:49:13Z") },
       { number: 2, status: "current", message: "release 2" },
     ]);
     expect((await client.history({ prefix: "app/" })).revisions[1]).toMatchObject({ revision: 5, message: "by hand" });

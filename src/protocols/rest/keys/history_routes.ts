@@ -50,16 +50,20 @@ export const historyHandlers = routeHandlers({
   async "GET /v1/deployments"(exchange, { query: { prefix = new Uint8Array(0), consistency = "linearizable" } }) {
     const { prefixes = [] } =
       (await listDeployedPrefixes(exchange, { start: prefix, end: prefixEnd(prefix), consistency })) ?? {};
-    const items = prefixes.reduce((count, { deployments }) => count + deployments.length, 0);
+    const items = prefixes.reduce((count, one) => count + one.deployments.length + one.ownership.length, 0);
     exchange.memory.add(costOf("result", { items }));
     const rollbacks = prefixes.flatMap((one) =>
       one.deployments.flatMap((record) =>
         record.isRollback ? { ...jsonBytes("prefix", one.prefix), restores: record.number, ...recordJson(record) } : [],
       ),
     );
+    const ownership = prefixes.flatMap((one) =>
+      one.ownership.map(({ from, to }) => ({ ...jsonBytes("prefix", one.prefix), from, ...(to !== null && { to }) })),
+    );
     return largeJsonResponse(exchange, {
       deployments: new LazyList(listDeployments(prefixes).values().map(deploymentJson)),
       rollbacks: new LazyList(rollbacks.sort((a, b) => b.revision - a.revision).values()),
+      ownership: new LazyList(ownership.values()),
     });
   },
 });

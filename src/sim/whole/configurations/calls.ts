@@ -5,7 +5,7 @@ import type { Schema } from "../../../client/views/codec.ts";
 import { featureLevels, keyBytes } from "../../../wire/mod.ts";
 import { matches, oneOf } from "../../checks/matches.ts";
 import { unreadable } from "../../model/reference_history.ts";
-import { deploymentsOf, numbered, overlapping } from "../../model/reference_past.ts";
+import { deploymentsOf, numbered, overlapping, ownsAt } from "../../model/reference_past.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { isIn, noLease, spanOfPrefix } from "../../workload/operations.ts";
 import type { Deployment } from "../../workload/queries.ts";
@@ -51,12 +51,16 @@ export function applyCall(
 ): Call {
   const current = documentAt(draw.store, prefix);
   const isWhole = draw.store.keys.has("cfg/db/port");
-  const document = isWhole && draw.chance(0.4) ? drawVariant(draw, current, prefix) : drawDocument(draw, prefix);
+  const drawn = isWhole && draw.chance(0.4) ? drawVariant(draw, current, prefix) : drawDocument(draw, prefix);
+  // A document with the folder of an inner prefix is refused. `workers` keeps the others from being empty.
+  const document =
+    hasInner(draw.store, prefix) && draw.chance(0.9) ? { ...outside(drawn), workers: drawn["workers"] ?? 4 } : drawn;
   const message = newMessage(draw);
   const mustRecord = draw.session.cluster.groups.of(0).level >= featureLevels.configurations;
   const hasTexts = (store: ReferenceStore): boolean =>
-    isDeepStrictEqual(textsAt(store, prefix), textsOf(document, prefix));
-  const hasDocument = (store: ReferenceStore): boolean => canonical(documentAt(store, prefix)) === canonical(document);
+    isDeepStrictEqual(ownTextsAt(store, prefix), textsOf(document, prefix));
+  const hasDocument = (store: ReferenceStore): boolean =>
+    canonical(ownDocumentAt(store, prefix)) === canonical(document);
   const isApplied = (store: ReferenceStore): boolean =>
     hasTexts(store) && (hasDocument(store) || (!mustRecord && store.typesAt(spanOfPrefix(prefix)).size === 0));
   return callOf(draw, "apply of a document", {
@@ -73,12 +77,34 @@ export function applyCall(
         return isApplied(store) ? { revision: store.revision } : unexplained;
       const own = deploymentAt(next, prefix);
       const isNumbered = own?.isRollback === false || !mustRecord || next.settings.history_deployments === 0;
-      if (!isApplied(next) || !isNumbered) return unexplained;
+      if (!isApplied(next) || !isNumbered || changesInner(store, next, prefix)) return unexplained;
       Object.assign(store, next);
       // The number is read after the write.
       return { revision: next.revision, deployment: oneOf(own?.number, undefined) };
     },
   });
+}
+
+/** Whether the inner prefix lies inside `prefix`, and owns its keys at `revision`. */
+function hasInner({ pasts }: ReferenceStore, prefix: string, revision?: number): boolean {
+  return prefix === outerPrefix && pasts.some((one) => one.prefix === innerPrefix && ownsAt(one, revision));
+}
+
+function changesInner(store: ReferenceStore, next: ReferenceStore, prefix: string): boolean {
+  return hasInner(store, prefix) && next.changesAfter(store.revision).some(({ key }) => key.startsWith(innerPrefix));
+}
+
+function outside({ db: _, ...members }: Document): Document {
+  return members;
+}
+
+function ownDocumentAt(store: ReferenceStore, prefix: string): Document {
+  return hasInner(store, prefix) ? outside(documentAt(store, prefix)) : documentAt(store, prefix);
+}
+
+function ownTextsAt(store: ReferenceStore, prefix: string): Document {
+  const texts = Object.entries(textsAt(store, prefix));
+  return Object.fromEntries(texts.filter(([key]) => !hasInner(store, prefix) || !key.startsWith(innerPrefix)));
 }
 
 /** Unless the prefix has changed since the apply, its undo restores the earlier document. U28 covers the other cases. */
@@ -115,14 +141,12 @@ export function rollbackCall(
   const isRestored = (store: ReferenceStore, { revision }: Deployment): boolean =>
     isDeepStrictEqual(textsAt(store, prefix), textsAt(store, prefix, revision)) &&
     canonical(documentAt(store, prefix)) === canonical(documentAt(store, prefix, revision));
-  const outside = ({ db: _, ...members }: Document): string => canonical(members);
   // Without a key outside the inner prefix, no write can record the rollback or its nulls.
   const sparesInner = (before: ReferenceStore, after: ReferenceStore, target: Deployment): boolean =>
-    prefix === outerPrefix &&
-    draw.states.some(({ pasts }) => pasts.some((one) => one.prefix === innerPrefix)) &&
-    after.changesAfter(before.revision).every(({ key }) => !key.startsWith(innerPrefix)) &&
+    draw.states.some((state) => hasInner(state, prefix) || hasInner(state, prefix, target.revision)) &&
+    !changesInner(before, after, prefix) &&
     (Object.keys(textsAt(after, prefix)).every((key) => key.startsWith(innerPrefix)) ||
-      outside(documentAt(after, prefix)) === outside(documentAt(after, prefix, target.revision)));
+      canonical(outside(documentAt(after, prefix))) === canonical(outside(documentAt(after, prefix, target.revision))));
   const targetIn = (store: ReferenceStore): Deployment | undefined => {
     const deployments = deploymentsOf(store, prefix);
     const inEffect = deployments.findIndex((one) => !one.isRollback && one.number === deployments[0]?.number);
@@ -181,6 +205,20 @@ export function listCall(draw: Draws, prefix = draw.of(prefixes)): Call {
         timeMs: (timeMs: number | null) => !times.isChecked || (timeMs && timeMs / 1000) === times.secondOf(revision),
       }));
     },
+  });
+}
+
+/** Deletes `prefix`, or for null only `key`. */
+export function deleteCall(draw: Draws, key: string, prefix: string | null): Call {
+  const command =
+    prefix === null
+      ? ({ kind: "delete", key, ifRevision: null } as const)
+      : ({ kind: "deleteRange", ...spanOfPrefix(prefix) } as const);
+  return callOf(draw, "delete by hand", {
+    input: command,
+    send: (client, limits) => (prefix === null ? client.delete(key, limits) : client.deleteRange({ prefix }, limits)),
+    needs: rootOnly,
+    expect: (store) => ({ revision: store.execute(command).revision }),
   });
 }
 
@@ -277,20 +315,7 @@ export const configurationCalls: Readonly<Record<CallName, CallDraw>> = {
       },
     });
   },
-  delete(draw) {
-    const key = draw.of(documentKeys);
-    const prefix = draw.chance(0.15) ? draw.of(prefixes) : null;
-    const command =
-      prefix === null
-        ? ({ kind: "delete", key, ifRevision: null } as const)
-        : ({ kind: "deleteRange", ...spanOfPrefix(prefix) } as const);
-    return callOf(draw, "delete by hand", {
-      input: command,
-      send: (client, limits) => (prefix === null ? client.delete(key, limits) : client.deleteRange({ prefix }, limits)),
-      needs: rootOnly,
-      expect: (store) => ({ revision: store.execute(command).revision }),
-    });
-  },
+  delete: (draw) => deleteCall(draw, draw.of(documentKeys), draw.chance(0.15) ? draw.of(prefixes) : null),
   "typed read"(draw) {
     const prefix = draw.of(prefixes);
     const revision = draw.chance(0.7) ? drawRevision(draw) : undefined;

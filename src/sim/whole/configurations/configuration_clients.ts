@@ -16,8 +16,16 @@ import { makeCall } from "../clients/caller.ts";
 import { Follower } from "../clients/follower.ts";
 import { Session } from "../clients/session.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
-import { applyCall, configurationCalls, etcdConfigurationCalls, listCall, rollbackCall, undoCall } from "./calls.ts";
-import { outerPrefix, prefixes } from "./documents.ts";
+import {
+  applyCall,
+  configurationCalls,
+  etcdConfigurationCalls,
+  deleteCall,
+  listCall,
+  rollbackCall,
+  undoCall,
+} from "./calls.ts";
+import { innerPrefix, outerPrefix, prefixes } from "./documents.ts";
 import { documentCall, polledView, typedView } from "./readers.ts";
 
 /** A call in a healed cluster may still meet a connection or an election from the time of the faults. */
@@ -98,6 +106,8 @@ export class ConfigurationClients {
         await session.sleep(500);
       }
     };
+    // A rollback is refused if its keys have moved to the inner prefix and changed.
+    if (prefix !== innerPrefix) await succeed((draw) => deleteCall(draw, innerPrefix, innerPrefix));
     await succeed((draw) => applyCall(draw, prefix));
     await succeed(compactAll);
     await succeed((draw) => listCall(draw, prefix));

@@ -1,8 +1,9 @@
 /** Reads the deployments of a scope, and what the restore of one would change. Failures throw `RequestError`. */
 import type { Json } from "../../../api/types.ts";
+import { type ForeignKey, InnerPrefixes, type Owner, ownPart } from "../../../client/apply/owners.ts";
 import { type Difference, haveSameValue, type KeyState, needsRevert } from "../../../client/keys/revert.ts";
 import { withTypes } from "../../../client/keys/type_differences.ts";
-import { keyBytes, percentDecode } from "../../../lib/text/key_text.ts";
+import { displayKey, keyBytes, percentDecode } from "../../../lib/text/key_text.ts";
 import * as api from "../cluster/api.ts";
 import { type Bytes, fromUint8Array, keyOf, prefixEnd } from "../controls/bytes.ts";
 import { stateOf, typesIn } from "./change_reads.ts";
@@ -36,8 +37,19 @@ export async function recordsAround(
   prefix: Bytes,
   consistency: "stale" | "linearizable",
 ): Promise<readonly DeploymentRecord[]> {
+  return recordsIn(await listAround(space, prefix, consistency));
+}
+
+async function listAround(
+  space: string,
+  prefix: Bytes,
+  consistency: "stale" | "linearizable",
+): Promise<Json<"deploymentList">> {
   const query = { prefix: keyBytes(prefix), consistency };
-  const { deployments, rollbacks } = api.orThrow(await api.call("GET /v1/deployments", { query }, { space, reads: 1 }));
+  return api.orThrow(await api.call("GET /v1/deployments", { query }, { space, reads: 1 }));
+}
+
+function recordsIn({ deployments, rollbacks }: Json<"deploymentList">): readonly DeploymentRecord[] {
   const records = [
     ...deployments,
     ...rollbacks.map((one) => ({ ...one, number: one.restores, status: "rollback" as const })),
@@ -62,7 +74,8 @@ export function rollbackOfRevert(records: readonly DeploymentRecord[], revision:
 
 export async function planRestore(space: string, { prefix, revision }: DeploymentRecord): Promise<RestorePlan> {
   const now = await keysAt(space, prefix);
-  const records = await recordsAround(space, prefix, "linearizable");
+  const list = await listAround(space, prefix, "linearizable");
+  const records = recordsIn(list);
   const current = records.find((one) => one.prefix === prefix && one.status === "current");
   const range = { start: prefix, end: prefixEnd(prefix) };
   const [old, deployed, before, after] = await Promise.all([
@@ -75,40 +88,40 @@ export async function planRestore(space: string, { prefix, revision }: Deploymen
     .sort()
     .map((key) => ({ key: keyBytes(key), before: old.keys.get(key) ?? null, after: now.keys.get(key) ?? null }));
   const own = new Set(records.flatMap((one) => (one.prefix === prefix ? one.revision : [])));
-  const inner = records.filter((one) => one.prefix.length > prefix.length);
-  const spared = sparedPrefixes(inner, own, now.keys);
+  const owners = list.ownership.map(({ prefix: key, prefix_b64, from, to = null }): Owner => ({
+    prefix: keyBytes(keyOf({ key, key_b64: prefix_b64 })),
+    ownership: [{ from, to }],
+  }));
+  const inner = {
+    before: new InnerPrefixes(owners, keyBytes(prefix), revision),
+    after: new InnerPrefixes(owners, keyBytes(prefix), now.revision),
+  };
   const marks = new Map<number, boolean>();
   const isLeftInPlace = async (key: Bytes, { modRevision }: KeyState): Promise<boolean> => {
-    if (inner.some((one) => key.startsWith(one.prefix) && one.revision >= modRevision)) return true;
     if (modRevision >= (current?.revision ?? 0) || own.has(modRevision)) return false;
     if (!marks.has(modRevision)) marks.set(modRevision, await isDeployed(space, key, modRevision));
     return marks.get(modRevision) === false;
   };
   const changes: Difference[] = [];
   const hotfixes = new Set<Bytes>();
-  for await (const change of withTypes(pairs, { before, after })) {
+  for await (const whole of withTypes(pairs, { before, after })) {
+    const change = ownPart(whole, inner);
+    if (change === null || !needsRevert(change)) continue;
+    const [intrusion] = inner.after.intrusionsOf(change.before === null && !change.types?.before ? [] : [change]);
+    if (intrusion !== undefined) throw movedKeyError(intrusion);
     const key = fromUint8Array(change.key);
-    if (!needsRevert(change) || spared.some((one) => key.startsWith(one))) continue;
     changes.push(change);
     // If the deployment in effect is no longer kept, any key may be a hotfix.
     if (deployed === undefined || !haveSameValue(deployed.keys.get(key) ?? null, change.after)) hotfixes.add(key);
     else if (change.after !== null && (await isLeftInPlace(key, change.after))) hotfixes.add(key);
   }
-  const first = now.keys.entries().find(([key]) => !spared.some((one) => key.startsWith(one)))?.[1] ?? null;
+  const first = now.keys.entries().find(([key]) => !inner.after.has(keyBytes(key)))?.[1] ?? null;
   return { changes, hotfixes, carrier: changes.length === 0 && current?.revision !== revision ? first : null };
 }
 
-/** The inner prefixes that are left to their own deployments, as in src/client/apply/plan.ts. `own` has the revisions of the outer prefix. */
-function sparedPrefixes(
-  inner: readonly DeploymentRecord[],
-  own: ReadonlySet<number>,
-  keys: ReadonlyMap<Bytes, KeyState>,
-): readonly Bytes[] {
-  return [...Map.groupBy(inner, ({ prefix }) => prefix)].flatMap(([prefix, [newest]]) => {
-    const revisions = [...keys].flatMap(([key, { modRevision }]) => (key.startsWith(prefix) ? modRevision : []));
-    const isClaimed = revisions.some((revision) => own.has(revision) && revision > (newest?.revision ?? 0));
-    return revisions.length === 0 || newest?.number === 0 || isClaimed ? [] : prefix;
-  });
+function movedKeyError({ key, owner }: ForeignKey): api.RequestError {
+  const message = `${displayKey(key)} now belongs to the deployed prefix ${displayKey(owner)}, and differs from this deployment`;
+  return new api.RequestError({ ok: false, status: 412, code: "PRECONDITION_FAILED", message, hint: "" });
 }
 
 /** Whether the write of `key` at `revision` has the mark of a deployment. */
