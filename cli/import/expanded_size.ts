@@ -12,6 +12,8 @@ export const documentBytesMax = 32 * 1024 * 1024;
 const limits = {
   text: [documentBytesMax, "bytes of text"],
   bytes: [expandedBytesMax, "bytes of keys and values"],
+  /** An apply records them in one request, so it could never use more. */
+  nullNames: [16 * 1024 * 1024, "bytes in the names of nulls"],
   /** What aliases or links add to the input. Each entry takes about a kilobyte until it is written. */
   entries: [500_000, "additional entries"],
   /** The files that links repeat. They are not all in memory at once. */

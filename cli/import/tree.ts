@@ -45,6 +45,7 @@ export function flatten(document: unknown, lines: DocumentLines, budget = new Bu
   const nesting: Nesting = { prefix: "", membersOf: ({ value, depth }) => membersOf(value, depth) };
   visitLeaves(members, nesting, ({ key, value }) => {
     budget.spend("bytes", key.length + (typeof value === "string" ? value.length : 0));
+    if (value === null || value === blank) budget.spend("nullNames", key.length);
   });
   const pairs: Pair[] = [];
   const blanks: string[] = [];

@@ -134,6 +134,7 @@ test("a document is rejected if its aliases or nested names expand beyond the li
     ["merged_list.yaml", `a: &a {l: [${"{},".repeat(1000)}]}\n${repeated(1000, (at) => `s${at}: {<<: *a}`)}`],
     ["lists.yaml", ninefold("[]", (aliases) => `[${aliases}]`)],
     ["empty_merges.yaml", ninefold("{}", (aliases) => `{<<: [${aliases}]}`)],
+    ["nulls.yaml", `? ${long}\n:\n${repeated(3000, (at) => ` k${at}: null`)}`],
     ["name.yaml", `? ${long}\n:\n${names.replaceAll(" =", ":").replaceAll("k", " k")}`],
     ["name.json", `{"${long}": {${repeated(17_000, (at) => `"k${at}": 1,`)}}}`],
     ["name.toml", `[${long}]\n${names}`],
