@@ -273,7 +273,11 @@ export class Admin {
     if (revision !== undefined) return this.call("POST /v1/compact", { body: { revision } }, operationName, options);
     // The status of a node may be behind, so the current revision comes from a linearizable read.
     const query = { limit: 1, keys_only: true };
-    const { revision: current } = await this.call("GET /v1/kv", { query }, operationName, options);
+    const listing = this.call("GET /v1/kv", { query }, operationName, options);
+    const { revision: current } = await listing.catch((error: unknown) => {
+      if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
+      return { revision: 1 }; // discards nothing; the denial of the compaction names the permission that it needs
+    });
     return this.compact(current, options).catch((error: unknown) => {
       if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
       const compacted = error.revision ?? current;

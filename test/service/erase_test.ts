@@ -1,6 +1,9 @@
-/** An erasure on a disk that has too little room. */
+/** An erasure that meets an obstacle: a full disk, an open backup, or a missing permission. */
 import { expect, test } from "bun:test";
+import { connect } from "../../src/connect.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
+import { enableUsers } from "./users.ts";
 
 for (const [lacking, freeBytes] of Object.entries({ "a snapshot": 100_000, "the copies of values": 3e6 })) {
   test(`an erasure without room for ${lacking} fails soon, and succeeds with room`, () =>
@@ -28,4 +31,12 @@ test("an erasure fails while a backup holds the old state, and succeeds afterwar
     expect(nodes).toMatchObject([{ state: "failed", reason: expect.stringContaining("still holds the old state") }]);
     image.close();
     expect((await client.admin.erase()).nodes).toEqual([{ id: 1, state: "done" }]);
+  }));
+
+test("a compaction that a reader of some keys requests is denied for the role root", () =>
+  inVirtualTime({ nodes: 1 }, async ({ leader }) => {
+    await enableUsers(leader);
+    using reader = connect({ endpoints: [leader.endpoint], credentials: { user: "reader", password: "rrr" } });
+    const [current, explicit] = [await rejection(reader.admin.compact()), await rejection(reader.admin.compact(1))];
+    expect([current.code, current.message, current.hint]).toEqual(["FORBIDDEN", explicit.message, explicit.hint]);
   }));

@@ -69,7 +69,9 @@ async function compactAndErase(revision: number | undefined, context: Context): 
   if (address !== undefined) warn(`backups are not erased: those in ${address} can still hold the deleted values`);
 }
 
-/** Throws if the revision is compacted or in the future. */
+/** Throws if the revision is compacted or in the future. Leaves a denial to the compaction, which needs more than this read. */
 async function checkRevision(revision: number, context: Context): Promise<void> {
-  await listKeys(clientOf(context), { revision, limit: 1, keys_only: true }).catch(failAs("compact the history"));
+  await listKeys(clientOf(context), { revision, limit: 1, keys_only: true }).catch((error: unknown) => {
+    if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") failAs("compact the history")(error);
+  });
 }
