@@ -219,6 +219,18 @@ test("a cursor and a batch reject a new cluster that has passed their revision",
     expect((await client.get("b")).text).toBe("new");
   }));
 
+test("a cursor that was saved inside its first revision rejects a new cluster", () =>
+  withEmbedded({ nodes: 1 }, async (cluster) => {
+    const client = cluster.client();
+    await client.apply("jobs/", { a: "old", b: "old" });
+    const watch = "proa kv watch --prefix jobs/ --from 2 --count 1 --cursor cursor";
+    await cluster.host.ok(watch);
+
+    await replace(cluster);
+    await client.put("jobs/c", "new");
+    expect(await cluster.host.run(watch)).toMatchObject({ status: 5, stdout: "" });
+  }));
+
 test("proa run ignores a new cluster and its restore, and follows a restore and a recovery of its own", () =>
   withEmbedded({ nodes: 1 }, async (cluster) => {
     const client = cluster.client();

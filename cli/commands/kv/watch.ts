@@ -133,6 +133,7 @@ async function follow(
   let isInitial = from === null;
   const options = { ...start, only, previous, progress: cursor !== null, signal };
   for await (const { revision, events, initial } of client.watch(selection, pin.add(options))) {
+    cursor?.saveHistory();
     if (isInitial && initial !== true) {
       isInitial = false;
       noteStart(revision + 1, cursor, context);

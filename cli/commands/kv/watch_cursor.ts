@@ -21,6 +21,7 @@ export class Cursor {
   /** The watched keys as JSON. The revision says nothing about the events of other keys. */
   private readonly keys: object;
   private revision: number | null;
+  private savedHistory: string | null;
   private isDirty = false;
   private isSaveScheduled = false;
 
@@ -33,6 +34,7 @@ export class Cursor {
     const saved = readCursor(path, this.keys);
     this.revision = saved?.revision ?? null;
     this.pin = saved?.pin ?? new HistoryPin();
+    this.savedHistory = this.pin.id;
     process.on("exit", () => this.save());
   }
 
@@ -57,8 +59,13 @@ export class Cursor {
     }
   }
 
+  /** Call it before an event is handled. Every cluster accepts a file that was written before the first response. */
+  saveHistory(): void {
+    if (this.lacksHistory) this.save();
+  }
+
   save(): void {
-    if (!this.isDirty) return;
+    if (!this.isDirty && !this.lacksHistory) return;
     const { id, lineage } = this.pin;
     const content = jsonLine({
       revision: this.revision,
@@ -67,7 +74,12 @@ export class Cursor {
       keys: this.keys,
     });
     this.isDirty = false; // a failure ends the command, and must not be repeated at exit
+    this.savedHistory = id;
     replaceFile(this.path, content, { isVolatile: true });
+  }
+
+  private get lacksHistory(): boolean {
+    return this.revision !== null && this.savedHistory !== this.pin.id;
   }
 }
 
