@@ -5,7 +5,7 @@ import { isError } from "../../lib/system_errors.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { distinctiveLengthMin, quotedValuesOf, withoutValues } from "./quoted_values.ts";
-import { comparableText, withUnseen } from "./unseen.ts";
+import { comparableText, Unseen } from "./unseen.ts";
 
 /** The part of the Standard Schema interface that proa uses. Schemas of zod, Valibot and ArkType implement it. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -42,12 +42,16 @@ export class ValidationError extends NotAppliedError {
 
 /** Both directions reject with a {@link ValidationError}. */
 export interface Codec<Output, Input> {
-  /**
-   * Returns the text to store, and the value that reading it will give. If `value` was made from the decoded text `stored`, the
-   * result keeps the parts of that text that decoding has lost.
-   */
-  encode(key: Uint8Array, value: Input, stored?: string): Promise<{ readonly text: string; readonly value: Output }>;
+  encode(key: Uint8Array, value: Input): Promise<Encoded<Output>>;
   decode(item: Pick<KeyValue, "key" | "text">): Promise<Output>;
+  /** Decodes for an update. `encode` takes a result that was made from `value`, and keeps the parts that decoding has lost. */
+  edit(item: Pick<KeyValue, "key" | "text">): Promise<{ value: Output; encode(next: Input): Promise<Encoded<Output>> }>;
+}
+
+/** The text to store, and the value that reading it will give. */
+interface Encoded<Output> {
+  readonly text: string;
+  readonly value: Output;
 }
 
 export const textCodec: Codec<string, string> = {
@@ -58,6 +62,7 @@ export const textCodec: Codec<string, string> = {
           new ValidationError(key, `expected a string, got ${typeName(value)}; json() stores other values`),
         ),
   decode: (item) => Promise.try(() => convert(item.key, () => item.text)),
+  edit: async (item) => ({ value: await textCodec.decode(item), encode: (next) => textCodec.encode(item.key, next) }),
 };
 
 /** A write validates the value as it will be read back, so a field that JSON drops or changes is caught early. */
@@ -70,17 +75,29 @@ export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefin
     if (result.issues === undefined) return result.value;
     throw new ValidationError(key, result.issues.map((issue) => issueText(issue, value)).join("; "));
   };
+  const encode = async (key: Uint8Array, input: Input): Promise<Encoded<Output>> => {
+    const text = jsonText(key, input);
+    return { text, value: await parse(key, text) };
+  };
+  const decode: Codec<Output, Input>["decode"] = async (item) => parse(item.key, await textCodec.decode(item));
   return {
-    async encode(key, input, stored) {
-      const next = jsonText(key, input);
-      const value = await parse(key, next);
-      if (stored === undefined) return { text: next, value };
-      const seen = await parse(key, stored); // the caller may have changed its own copy
-      const text = convert(key, () => withUnseen({ stored, seen, next }));
-      if (text === next || comparableText(await parse(key, text)) === comparableText(value)) return { text, value };
-      throw new ValidationError(key, "the update omits stored fields that the schema reads but does not return");
+    encode,
+    decode,
+    async edit(item) {
+      const { key } = item;
+      const seen = await decode(item);
+      const unseen = new Unseen(item.text, seen);
+      return {
+        value: unseen.value as Output,
+        async encode(next) {
+          const { text: plain, value } = await encode(key, next);
+          const text = convert(key, () => unseen.textOf(next));
+          if (text === plain || comparableText(await parse(key, text)) === comparableText(value))
+            return { text, value };
+          throw new ValidationError(key, "the update omits stored fields that the schema reads but does not return");
+        },
+      };
     },
-    decode: async (item) => parse(item.key, await textCodec.decode(item)),
   };
 }
 

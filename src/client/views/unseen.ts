@@ -1,30 +1,97 @@
 /**
- * Keeps the parts of a stored JSON value that the function of an update never saw: the members that a schema has dropped,
- * and the digits that a number cannot hold. It does not guess which element of a list a changed element came from.
+ * Keeps the parts of a stored JSON value that the function of an update cannot see: the members that a schema has dropped, and
+ * the digits that a number cannot hold. The function may move anything, so neither is restored by its position.
  */
 import { isRecord } from "../../lib/text/json.ts";
 
-/** One position of a value. */
-interface Versions {
-  /** From {@link parseExactly}. */
-  readonly stored: unknown;
-  /** What the function received. */
-  readonly seen: unknown;
-  /** What the function returned, as JSON values. */
-  readonly next: unknown;
-}
+export class Unseen {
+  /**
+   * The input of the function. If the schema has dropped members, each object has a symbol of its own that stands for them. A
+   * move or a spread takes the symbol along exactly as it would take the members.
+   */
+  readonly value: unknown;
+  private readonly dropped = new Map<symbol, readonly (readonly [string, unknown])[]>();
+  /** The stored spellings of each number other than a safe integer. */
+  private readonly spellings = new Map<number, Set<string>>();
+  /** Whether the schema has changed a part with something unseen, so that the part cannot be matched with the stored one. */
+  private isUntraceable = false;
 
-/** The JSON text `next`, with the unseen parts of `stored`. Throws TypeError if a changed element of a list may have some. */
-export function withUnseen({
-  stored,
-  seen,
-  next,
-}: {
-  readonly stored: string;
-  readonly seen: unknown;
-  readonly next: string;
-}): string {
-  return JSON.stringify(merged({ stored: parseExactly(stored), seen, next: JSON.parse(next) }, []));
+  /** `seen` is the output of the schema for the text `stored`. */
+  constructor(stored: string, seen: unknown) {
+    const exact: unknown = JSON.parse(stored, (_, value: unknown, { source = "" }: { source?: string }) => {
+      if (typeof value !== "number") return value;
+      if (!Number.isSafeInteger(value)) this.spellings.getOrInsert(value, new Set()).add(source);
+      return JSON.rawJSON(source);
+    });
+    const { value } = this.marked(exact, seen, true);
+    if (this.dropped.values().every((members) => members.length === 0)) this.dropped.clear();
+    this.value = this.dropped.size === 0 ? seen : value;
+  }
+
+  /** The JSON text of the function's result, with the unseen parts. Throws TypeError if one of them might be lost. */
+  textOf(result: unknown): string {
+    if (this.isUntraceable)
+      throw new TypeError("the schema transforms a part that has fields outside the schema, or a rounded number");
+    if (this.dropped.size > 0) this.rejectRebuilt(result);
+    return JSON.stringify(result, (_, part: unknown) => {
+      if (typeof part === "number") return this.spelled(part);
+      if (!isRecord(part)) return part;
+      const members = Object.getOwnPropertySymbols(part).flatMap((mark) => this.dropped.get(mark) ?? []);
+      if (members.length === 0) return part;
+      return Object.fromEntries([...Object.entries(part), ...members.filter(([name]) => !Object.hasOwn(part, name))]);
+    });
+  }
+
+  /** A copy of `seen` with the symbols. `isSame`: the schema has only dropped and added members. */
+  private marked(stored: unknown, seen: unknown, isRoot = false): { value: unknown; isSame: boolean } {
+    if (JSON.isRawJSON(stored)) {
+      const number = Number(stored.rawJSON);
+      this.isUntraceable ||= seen !== number && mayBeRounded(number, stored.rawJSON) && stored.rawJSON !== `${number}`;
+      return { value: seen, isSame: seen === number };
+    }
+    if (Array.isArray(stored) && Array.isArray(seen)) {
+      const parts = seen.map((element, at) => this.marked(stored[at], element));
+      const isSame = stored.length === seen.length && parts.every((part) => part.isSame);
+      return { value: parts.map((part) => part.value), isSame };
+    }
+    if (!isRecord(seen) || (stored !== undefined && !isRecord(stored)))
+      return { value: seen, isSame: stored === undefined || comparableText(seen) === comparableText(stored) };
+    const members = new Map(Object.entries(stored ?? {}));
+    const parts = Object.entries(seen).map(([name, one]) => ({ name, ...this.marked(members.get(name), one) }));
+    const dropped = [...members].filter(([name]) => !Object.hasOwn(seen, name));
+    const isSame = parts.every((part) => part.isSame);
+    const isPlain = [Object.prototype, null].includes(Object.getPrototypeOf(seen) as object | null);
+    this.isUntraceable ||= dropped.length > 0 && !(isPlain && (isSame || isRoot));
+    const mark = Symbol("unseen fields");
+    this.dropped.set(mark, dropped);
+    if (!isPlain) return { value: seen, isSame };
+    return { value: { ...Object.fromEntries(parts.map(({ name, value }) => [name, value])), [mark]: true }, isSame };
+  }
+
+  /** An object that the result lacks was deleted, unless the result has an object without a symbol, which may be its copy. */
+  private rejectRebuilt(result: unknown): void {
+    const absent = new Map(this.dropped);
+    let newObjects = 0;
+    JSON.stringify(result, (_, part: unknown) => {
+      if (!isRecord(part)) return part;
+      const marks = Object.getOwnPropertySymbols(part).filter((mark) => this.dropped.has(mark));
+      for (const mark of marks) absent.delete(mark);
+      if (marks.length === 0) newObjects++;
+      return part;
+    });
+    if (newObjects > 0 && absent.values().some((members) => members.length > 0))
+      throw new TypeError(
+        "the update may replace an object that has fields outside the schema; copy objects with { ...object }, or let the schema pass unknown fields",
+      );
+  }
+
+  private spelled(number: number): unknown {
+    const spellings = this.spellings.get(number);
+    const long = spellings?.values().find((spelling) => mayBeRounded(number, spelling));
+    if (long === undefined) return number;
+    if (spellings?.size === 1) return JSON.rawJSON(long);
+    throw new TypeError("two stored numbers differ only in digits that JavaScript cannot hold");
+  }
 }
 
 /** A text that is the same for two equal outputs of a schema, whatever the order of their members. */
@@ -32,77 +99,12 @@ export function comparableText(value: unknown): string | undefined {
   return JSON.stringify(value, (_, part: unknown) => {
     if (typeof part === "bigint") return `${part}n`;
     if (part instanceof Map || part instanceof Set) return Array.from<unknown>(part);
-    return isRecord(part) ? Object.fromEntries(Object.entries(part).sort(([a], [b]) => (a < b ? -1 : 1))) : part;
+    if (!isRecord(part) || JSON.isRawJSON(part)) return part;
+    return Object.fromEntries(Object.entries(part).sort(([a], [b]) => (a < b ? -1 : 1)));
   });
 }
 
-/** A stored number that JavaScript would write with other digits. */
-class SpelledNumber {
-  constructor(
-    readonly value: number,
-    readonly text: string,
-  ) {}
-
-  toJSON(): unknown {
-    return JSON.rawJSON(this.text);
-  }
-}
-
-function parseExactly(text: string): unknown {
-  return JSON.parse(text, (_, value: unknown, { source = "" }: { source?: string }) =>
-    typeof value === "number" && source !== String(value) ? new SpelledNumber(value, source) : value,
-  );
-}
-
-function merged({ stored, seen, next }: Versions, path: readonly string[]): unknown {
-  if (stored instanceof SpelledNumber) return next === stored.value ? stored : next;
-  if (Array.isArray(stored) && Array.isArray(next)) return mergedList(stored, seen, next, path);
-  if (!isRecord(stored) || !isRecord(next)) return next;
-  const written = Object.entries(next).map(([name, member]) => [
-    name,
-    merged({ stored: memberOf(stored, name), seen: memberOf(seen, name), next: member }, [...path, name]),
-  ]);
-  const dropped = Object.entries(stored).filter(
-    ([name]) => !Object.hasOwn(next, name) && memberOf(seen, name) === undefined,
-  );
-  return Object.fromEntries([...written, ...dropped]);
-}
-
-/** An element may have moved, so only an equal element is taken for the same one. */
-function mergedList(stored: readonly unknown[], seen: unknown, next: readonly unknown[], path: readonly string[]) {
-  const elements = stored.map((element, at) => ({ stored: element, seen: memberOf(seen, String(at)) }));
-  const byText = Map.groupBy(elements, (element) => comparableText(element.seen));
-  const taken = new Map<string | undefined, number>();
-  const list = next.map((element, at) => {
-    const text = comparableText(element);
-    const count = taken.get(text) ?? 0;
-    taken.set(text, count + 1);
-    const same = byText.get(text)?.[count];
-    return same === undefined ? element : merged({ ...same, next: element }, [...path, String(at)]);
-  });
-  const hasNew = taken.entries().some(([text, count]) => count > (byText.get(text)?.length ?? 0));
-  // An element that is gone was deleted, unless it may have become a new one, or has a twin that remains.
-  for (const [text, twins] of byText) {
-    const count = taken.get(text) ?? 0;
-    if (count >= twins.length || (count === 0 && !hasNew) || !twins.some(hasUnseen)) continue;
-    const where = path.length === 0 ? "" : `${path.join(".")}: `;
-    const loss = "its fields outside the schema, or the digits of an integer beyond 2^53";
-    throw new TypeError(`${where}the update changes an element of a list, which would lose ${loss}`);
-  }
-  return list;
-}
-
-function hasUnseen({ stored, seen }: Omit<Versions, "next">): boolean {
-  if (stored instanceof SpelledNumber) return /^-?\d+$/.test(stored.text) && !Number.isSafeInteger(stored.value);
-  if (typeof stored !== "object" || stored === null || typeof seen !== "object") return false;
-  return Object.entries(stored).some(([name, member]) => {
-    const seenMember = memberOf(seen, name);
-    return seenMember === undefined || hasUnseen({ stored: member, seen: seenMember });
-  });
-}
-
-function memberOf(value: unknown, name: string): unknown {
-  return typeof value === "object" && value !== null && Object.hasOwn(value, name)
-    ? Reflect.get(value, name)
-    : undefined;
+/** A double holds every integer below 2^53, and 15 digits of any other number. */
+function mayBeRounded(value: number, spelling: string): boolean {
+  return !Number.isSafeInteger(value) && spelling.replaceAll(/e.*|\D/gi, "").length > 15;
 }

@@ -132,7 +132,8 @@ export class View<Output, Input = Output> {
 
   /**
    * Changes a value atomically and returns the result. `change` runs again after a conflict. The key keeps its lease. JSON keeps
-   * the fields that the schema drops and the digits of large integers, or the update rejects with a {@link ValidationError}.
+   * the digits of large integers, and the fields that the schema drops from each object that `change` returns, moves or spreads.
+   * If such a part might be lost, the update rejects with a {@link ValidationError}.
    */
   async update(
     key: string,
@@ -146,10 +147,10 @@ export class View<Output, Input = Output> {
     return this.client.updater.update<Output | undefined>(
       full,
       async (found) => {
-        const next = await change(await read(found));
-        return next === undefined
-          ? { text: null, value: await read(found) }
-          : this.codec.encode(full, next, found?.text);
+        const edit = found === null ? null : await this.codec.edit(found);
+        const next = await change(edit?.value);
+        if (next === undefined) return { text: null, value: await read(found) };
+        return edit === null ? this.codec.encode(full, next) : edit.encode(next);
       },
       options,
     );

@@ -145,21 +145,35 @@ test("an update keeps the fields and digits that its function has not seen, or r
       .transform(({ old, port }) => ({ port: old ?? port }));
     const setPort = (value) => ({ ...value, port: 2 });
     const list = '[{"port":1,"owner":"ada"},{"port":3}]';
+    const Pair = z.object({ a: Port, b: Port });
+    const pair = '{"a":{"port":1,"key":"A"},"b":{"port":2,"key":"B"}}';
     const rejected = null;
     for (const [schema, stored, change, expected] of [
       [Port, `{"port":1,"owner":"ada","id":${id}}`, setPort, `{"port":2,"owner":"ada","id":${id}}`],
-      [Port, '{"port":1,"tls":true,"__proto__":{"a":1}}', () => ({ port: 2 }), '{"port":2,"__proto__":{"a":1}}'],
+      [Port, '{"port":1,"tls":true,"__proto__":{"a":1}}', setPort, '{"port":2,"tls":true,"__proto__":{"a":1}}'],
+      [Port, '{"port":1,"a":0}', () => ({ port: 2 }), rejected],
+      [Port, '{"port":1,"a":0}', structuredClone, rejected],
+      [Port, '{"port":1,"tls":true}', () => ({ port: 2 }), '{"port":2}'],
+      [Port.readonly(), '{"port":1,"a":1.0}', setPort, '{"port":2,"a":1.0}'],
+      [Pair, pair, ({ a, b }) => ({ a: b, b: a }), '{"a":{"port":2,"key":"B"},"b":{"port":1,"key":"A"}}'],
+      [Pair, pair, ({ a }) => ({ a: { port: 3 }, b: a }), rejected],
+      [Pair, pair, ({ a, b }) => ({ a: { port: b.port }, b: { port: a.port } }), rejected],
+      [Pair, pair, (both) => ({ ...both, a: setPort(both.a) }), pair.replace("1", "2")],
+      [undefined, `{"a":[${id}],"b":[]}`, ({ a, b }) => ({ a: b, b: a }), `{"a":[],"b":[${id}]}`],
+      [z.object({ id: z.coerce.string() }), `{"id":${id}}`, (value) => value, rejected],
+      [Ports.transform((ports) => ports.toReversed()), list, (ports) => ports, rejected],
       [Port, '{"port":1,"tls":true,"a":0}', (value) => (delete value.tls, value), '{"port":1,"a":0}'],
       [Nested, '{"db":{"port":1,"a":0}}', (value) => value, '{"db":{"port":1,"a":0},"replicas":1}'],
-      [undefined, `{"port":1,"id":${id},"ratio":1.0}`, setPort, `{"port":2,"id":${id},"ratio":1.0}`],
+      [undefined, `{"port":1,"id":${id},"ratio":0.${id}1}`, setPort, `{"port":2,"id":${id},"ratio":0.${id}1}`],
       [undefined, `{"port":${id}}`, setPort, '{"port":2}'],
       [undefined, `[${id}]`, (ids) => [1, ...ids], `[1,${id}]`],
       [Ports, list, (ports) => ports.toReversed(), '[{"port":3},{"port":1,"owner":"ada"}]'],
       [Ports, list, (ports) => ports.slice(1), '[{"port":3}]'],
       [Ports, list, (ports) => ports.with(1, { port: 4 }), '[{"port":1,"owner":"ada"},{"port":4}]'],
-      [Ports, list, (ports) => ports.map(setPort), rejected],
-      [undefined, `[{"id":${id}}]`, (all) => all.map(setPort), rejected],
+      [Ports, list, (ports) => ports.map(setPort), '[{"port":2,"owner":"ada"},{"port":2}]'],
+      [undefined, `[{"id":${id}}]`, (all) => all.map(setPort), `[{"id":${id},"port":2}]`],
       [undefined, `[${id},9007199254740992]`, (ids) => ids.slice(1), rejected],
+      [undefined, "[1e20,100000000000000000001]", (ids) => ids, rejected],
       [Renamed, '{"old":1}', setPort, rejected],
     ]) {
       await client.put("k", stored);
