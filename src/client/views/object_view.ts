@@ -62,8 +62,9 @@ export class ObjectView<Output> {
     for await (const state of followTypedKeys(this.client, this.prefix, { signal })) {
       let value: Output;
       try {
-        input = updated(input, state.changed);
-        input ??= new Input(state, Declared.by(this.schema));
+        const previous: Input | null = input;
+        input = null; // an update that throws has applied only some of the changes
+        input = updated(previous, state.changed) ?? new Input(state, Declared.by(this.schema));
         value = await unlessAborted(this.validated(input), signal);
       } catch (error) {
         if (!(error instanceof ValidationError) || onInvalid === undefined) throw error;

@@ -97,6 +97,52 @@ test("a declared number does not round an integer", () =>
     expect(await rejection(get(client, schema))).toBeInstanceOf(ValidationError);
   }));
 
+test("a schema that coerces gets the value that the text spells, or the read fails", () =>
+  withClient(async (client) => {
+    const { boolean, string, number: numeric, date } = z.coerce;
+    for (const [yaml, schema, expected] of [
+      ["'false'", boolean(), false],
+      ["0", boolean(), false],
+      ["1.10", string(), "1.10"],
+      ["True", string(), "True"],
+      ["'8080'", numeric(), 8080],
+      ["auto", numeric().or(z.literal("auto")), "auto"],
+      ["null", string().nullable(), null],
+      ["1000", date(), new Date(1000)],
+      ["[1.10, 12e3, true]", z.array(string()), ["1.10", "12e3", "true"]],
+      ["[{on: 'false'}]", z.array(z.object({ on: boolean() })), [{ on: false }]],
+    ]) {
+      await applyFile(client, `a: ${yaml}`);
+      expect(await get(client, z.object({ a: schema })), yaml).toEqual({ a: expected });
+    }
+    for (const [yaml, schema] of [
+      ["disabled", boolean()],
+      ["{on: false}", boolean()],
+      ["[a, b]", string()],
+      ["null", string()],
+      ["null", date()],
+      ["' '", numeric()],
+      ["true", numeric()],
+      [long, numeric()],
+    ]) {
+      await applyFile(client, `a: ${yaml}`);
+      const { message } = await rejection(get(client, z.object({ a: schema })));
+      expect(message, yaml).toMatch(/^Invalid value of app\/a\/?: .*would coerce/);
+    }
+  }));
+
+test("a followed object has all changes of a revision in which a value could not be coerced", () =>
+  withClient(async (client) => {
+    await client.apply("app/", { a: "true", b: "1" });
+    const schema = z.object({ a: z.coerce.boolean(), b: text });
+    const onInvalid = () => void client.put("app/a", "false");
+    const states = client.prefix("app/").object(schema).follow({ onInvalid });
+    await states.next();
+    await client.apply("app/", { a: "disabled", b: "2" });
+    expect((await states.next()).value).toEqual({ a: false, b: "2" });
+    await states.return();
+  }));
+
 test("a required mapping outlasts the delete of its last key", () =>
   withClient(async (client) => {
     await applyFile(client, "{é: {flags: {beta: true}}, hosts: {a: {port: 1}, b: {port: 2}}}");

@@ -2,7 +2,7 @@
 import { isRecord } from "../../../lib/text/json.ts";
 import { isError } from "../../../lib/system_errors.ts";
 import type { Schema } from "../codec.ts";
-import { inputKeyword, inputSchemaOf, type JsonSchema, listOf } from "./json_schema.ts";
+import { coercesKeyword, inputKeyword, inputSchemaOf, type JsonSchema, listOf } from "./json_schema.ts";
 
 const bySchema = new WeakMap<object, Declared>();
 
@@ -13,6 +13,8 @@ export class Declared {
   readonly names: readonly string[];
   /** Whether an object has entries with any names. */
   readonly isRecord: boolean;
+  /** Whether the schema would convert a value of an undeclared type by the rules of JavaScript, where "false" is true. */
+  readonly coerces: boolean;
   private readonly named: ReadonlySet<string>;
   private requiredNames: readonly string[] | undefined;
   private readonly isTuple: boolean;
@@ -29,6 +31,7 @@ export class Declared {
     this.types = types.length === 0 || types.includes(null) ? null : types.flatMap((names) => names ?? []);
     this.names = branches.flatMap((branch) => Object.keys(recordOf(branch["properties"])));
     this.named = new Set(this.names);
+    this.coerces = this.types !== null && branches.some((branch) => branch[coercesKeyword] === true);
     this.isTuple = branches.some((branch) => listOf(branch["prefixItems"]).length > 0);
     this.isRecord = branches.some((one) => "patternProperties" in one || !isEmpty(one["additionalProperties"]));
   }

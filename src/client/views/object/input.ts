@@ -8,7 +8,7 @@ import type { ChangedKey, TypedState } from "../../watch/typed_keys.ts";
 import { ValidationError } from "../codec.ts";
 import type { Declared } from "./declared_types.ts";
 import { dividerFor } from "./names.ts";
-import { valueFor } from "./values.ts";
+import { coercionError, valueFor } from "./values.ts";
 
 type Plain = Record<string, unknown>;
 
@@ -37,7 +37,7 @@ export class Input {
   /** Whether the existence of one key can decide the name or the value of another. */
   private readonly isInferred: boolean;
 
-  /** Throws a {@link ValidationError} if the keys form no document. */
+  /** Throws a {@link ValidationError} if the keys form no document, or the schema would coerce a value wrongly. */
   constructor(
     private readonly state: TypedState,
     declared: Declared,
@@ -60,7 +60,7 @@ export class Input {
     return copyOf(this.value);
   }
 
-  /** Returns false if the changes may affect other parts of the object, which is then outdated. */
+  /** Returns false if the changes may affect other parts of the object. It is then outdated, as it is after an error. */
   update(changes: readonly ChangedKey[]): boolean {
     let addedCount = 0;
     return changes.every(({ key: bytes, value }) => {
@@ -120,6 +120,7 @@ export class Input {
 
   /** `path` gives the start of the keys of the mapping, as `keyText`. */
   private objectOf(mapping: Mapping, union: Declared, path: () => string): Plain {
+    if (union.coerces && !union.has("object")) throw coercionError(Buffer.from(path(), "latin1").toString(), union);
     const selectors = new Set<string>();
     const declared = union.narrowed((name, constant) => (selectors.add(name), mayEqual(mapping.get(name), constant)));
     const object: Plain = mapping.has("__proto__") ? { ["__proto__"]: null } : {}; // else an assignment sets the prototype

@@ -5,6 +5,8 @@ export type JsonSchema = Readonly<Record<string, unknown>>;
 
 /** Overrides `type` with a type that JSON lacks. */
 export const inputKeyword = "x-proa-input";
+/** Set if the schema converts a value of any other type, instead of rejecting it. */
+export const coercesKeyword = "x-proa-coerces";
 const nonJsonTypes = ["bigint", "date", "undefined"];
 const scalarTypes = ["string", "number", "boolean", "null", ...nonJsonTypes];
 
@@ -42,7 +44,7 @@ const internalsOf = (schema: unknown): ZodSchema["_zod"] => (schema as ZodSchema
 const fromZod = memoized((schema): JsonSchema => {
   const { def, values = [] } = internalsOf(schema);
   const { type, innerType, element, items, rest, valueType, options, left, right, getter } = def;
-  if (scalarTypes.includes(String(type))) return { type };
+  if (scalarTypes.includes(String(type))) return { type, [coercesKeyword]: def["coerce"] };
   if (type === "template_literal") return { type: "string" };
   if (type === "literal" || type === "enum") return { enum: [...values] };
   if (type === "nullable") return { anyOf: [fromZod(innerType), { type: "null" }] };

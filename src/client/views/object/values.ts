@@ -2,6 +2,9 @@
 import { type Leaf, leafOf, leafValue } from "../../../lib/documents/document.ts";
 import { isRecord } from "../../../lib/text/json.ts";
 import { keyTypeOf, numberOf, typedValue } from "../../../lib/documents/value_types.ts";
+import { typeName } from "../../arguments.ts";
+import { bytesOf } from "../../keys/key_value.ts";
+import { ValidationError } from "../codec.ts";
 import type { Declared } from "./declared_types.ts";
 
 /** A number that is not converted yet. */
@@ -14,37 +17,65 @@ class Untyped {
   constructor(readonly text: string) {}
 }
 
+/** Throws a {@link ValidationError} if the schema would coerce a value that spells no declared type. */
 export function valueFor(leaf: Leaf, declared: Declared): unknown {
-  return converted(
-    leafValue(
-      leaf,
-      (text) => new Spelling(text),
-      (text) => new Untyped(text),
-    ),
-    declared,
-    leaf.type === "text",
+  const value = leafValue(
+    leaf,
+    (text) => new Spelling(text),
+    (text) => new Untyped(text),
   );
+  const source = { key: leaf.key, isUntyped: leaf.type === "text" };
+  return checked(value, declared, source, leaf.type === "boolean" ? leaf.text.trim() : undefined);
 }
 
-function converted(value: unknown, declared: Declared, isUntyped: boolean): unknown {
+/** The error for a key or a folder whose value the schema would coerce. */
+export function coercionError(key: string, declared: Declared): ValidationError {
+  const types = [...new Set(declared.types)].join(" or ");
+  return new ValidationError(bytesOf(key), `expected ${types}; the schema would coerce the value to something else`);
+}
+
+interface Source {
+  readonly key: string;
+  readonly isUntyped: boolean;
+}
+
+/** A schema that coerces asks for no particular recorded type. It gets the declared type that the text spells, and no other. */
+function checked(value: unknown, declared: Declared, source: Source, spelling?: string): unknown {
+  const result = converted(value, declared, source);
+  if (!declared.coerces || isDeclared(result, declared)) return result;
+  const isScalar = typeof value === "string" || typeof value === "boolean";
+  const text = value instanceof Spelling ? value.text : isScalar ? (spelling ?? String(value)) : null;
+  const other = text === null ? undefined : converted(text, declared, { ...source, isUntyped: true });
+  if (other !== undefined && isDeclared(other, declared)) return other;
+  throw coercionError(source.key, declared);
+}
+
+function isDeclared(value: unknown, declared: Declared): boolean {
+  // The constructor of dates reads milliseconds, and more formats than `dateOf`.
+  if (declared.has("date") && (typeof value === "string" || typeof value === "number")) return true;
+  return typeof value === "string" ? declared.mayAccept(value) : declared.has(typeName(value).toLowerCase());
+}
+
+function converted(value: unknown, declared: Declared, source: Source): unknown {
+  const { isUntyped } = source;
   if (value instanceof Spelling) return numberFor(value.text, declared);
-  if (value instanceof Untyped) return converted(value.text, declared, true);
+  if (value instanceof Untyped) return converted(value.text, declared, { ...source, isUntyped: true });
   if (typeof value === "string") {
     if ((!isUntyped && !declared.has("date")) || declared.mayAccept(value)) return value;
     const other =
-      (declared.has("date") ? dateOf(value) : undefined) ?? (isUntyped ? fromText(value, declared) : undefined);
+      (declared.has("date") ? dateOf(value) : undefined) ?? (isUntyped ? fromText(value, declared, source) : undefined);
     return other === undefined ? value : other;
   }
-  if (Array.isArray(value)) return value.map((item, at) => converted(item, declared.member(at), isUntyped));
+  if (Array.isArray(value)) return value.map((item, at) => checked(item, declared.member(at), source));
   if (!isRecord(value) || value instanceof Uint8Array) return value;
   const narrowed = declared.narrowed((name, one) => typeof value[name] !== "string" || value[name] === String(one));
   return Object.fromEntries(
-    Object.entries(value).map(([name, one]) => [name, converted(one, narrowed.member(name), isUntyped)]),
+    Object.entries(value).map(([name, one]) => [name, checked(one, narrowed.member(name), source)]),
   );
 }
 
 /** Undefined if the text spells no declared type. */
-function fromText(text: string, declared: Declared): unknown {
+function fromText(text: string, declared: Declared, source: Source): unknown {
   const decimal = text.trim().replace(/^([+-]?)0+(?=\d)/, "$1");
   if (numberOf(decimal) !== null) {
     const number = declared.has("number") || declared.has("bigint") ? numberFor(decimal, declared) : undefined;
@@ -59,7 +90,7 @@ function fromText(text: string, declared: Declared): unknown {
   return converted(
     leafValue(leaf, (spelling) => new Spelling(spelling)),
     declared,
-    true,
+    source,
   );
 }
 
