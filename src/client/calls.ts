@@ -86,7 +86,7 @@ export interface ReadOptions extends CallOptions {
   readonly at?: Date | string | undefined;
 }
 
-/** The precondition of a write. */
+/** The precondition of a write. A condition that is present but undefined is rejected. */
 export type Condition =
   /** Only if the key does not exist. */
   | { readonly ifAbsent: true; readonly ifRevision?: never }

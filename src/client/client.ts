@@ -280,7 +280,7 @@ export class Client {
   apply(
     prefix: string,
     values: object,
-    options?: ApplyOptions & { ifRevision?: undefined; failOnHotfix?: false },
+    options?: ApplyOptions & { ifRevision?: never; failOnHotfix?: false },
   ): Promise<ApplyResult>;
   apply(prefix: string, values: object, options: ApplyOptions & HotfixOptions): Promise<ApplyResult | ApplyConflict>;
   apply(prefix: string, values: object, options: ApplyOptions = {}): Promise<ApplyResult | ApplyConflict> {

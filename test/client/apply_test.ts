@@ -283,7 +283,7 @@ async function loseResponse({ cluster, world, leader }: Scene, values: object, i
   using client = connect({ endpoints: [leader.endpoint], timeoutMs: 200 });
   await client.revision();
   const lastIndex = (): number => leader.node.inspect(0).log.lastIndex;
-  const [before, failure] = [lastIndex(), rejection(client.apply("app/", values, { ifRevision }))];
+  const [before, failure] = [lastIndex(), rejection(client.apply("app/", values, ifRevision ? { ifRevision } : {}))];
   while (lastIndex() === before) await world.sleep(0.5);
   await cluster.cut(cluster.ids.map((id) => ({ from: id, to: leader.id })));
   const error = await failure;
@@ -308,7 +308,9 @@ test("the request id of an unknown outcome reports the first result, and does no
       ["other/", values, revision],
       ["app/", values, undefined],
     ])
-      expect((await rejection(client.apply(prefix, others, { requestId, ifRevision }))).code).toBe("REQUEST_REUSED");
+      expect(
+        (await rejection(client.apply(prefix, others, { requestId, ...(ifRevision && { ifRevision }) }))).code,
+      ).toBe("REQUEST_REUSED");
 
     const again = await loseResponse(scene, { a: "2" });
     await until(async () => (await client.revision()) === revision + 2);

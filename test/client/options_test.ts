@@ -374,6 +374,18 @@ test("a call rejects a field that it would have to ignore, names the remedy, and
       [() => client.update("a", () => "2", { message: {} }), "expected a string"],
       [() => client.put("a", "2", { revision }), "did you mean ifRevision?"],
       [() => client.put("a", "2", { modRevision: revision }), "did you mean ifRevision?"],
+      ...[{ ifRevision: undefined }, { ifAbsent: undefined }, { ifValue: null }].flatMap((condition) =>
+        [
+          () => client.put("a", "2", condition),
+          () => client.delete("a", condition),
+          () => client.deleteRange({}, condition),
+          () => client.update("a", () => "2", condition),
+          () => client.apply("app/", { a: "2" }, condition),
+          () => client.prefix("").put("a", "2", condition),
+          () => client.txn({ then: [{ delete: "a", ...condition }] }),
+        ].map((call) => [call, "the write would have no condition"]),
+      ),
+      [() => client.txn({ if: undefined, then: [{ delete: "a" }] }), "the write would have no condition"],
       [() => client.delete("a", { prefix: true }), "deleteRange"],
       [() => client.txn({ then: [{ put: "a", value: "2", revision }] }), '"revision"'],
       [() => client.admin.saveBackup(ignore, { recipients: ["age1"] }), "backup_recipients"],

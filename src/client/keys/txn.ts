@@ -123,9 +123,10 @@ export function txnOperation(txn: RecordingTxn, { large = false }: SizeOptions =
   };
 }
 
-/** Rejects an option such as `dryRun` inside a transaction that {@link txnOperation} has accepted. */
+/** Rejects `if: undefined`, and an option such as `dryRun`, inside a transaction that {@link txnOperation} has accepted. */
 export function checkMisplacedOptions(txn: Txn, check: OptionCheck): void {
-  check("transaction", { ...txn, if: undefined });
+  const { if: conditions, ...others } = txn;
+  check("transaction", conditions === undefined ? txn : others);
   for (const step of [...(txn.then ?? []), ...(txn.else ?? [])]) check("argument", step, "transaction step");
 }
 

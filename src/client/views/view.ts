@@ -159,7 +159,7 @@ export class View<Output, Input = Output> {
   /** Makes the view equal to `values` in one revision, as `client.apply` does. Each entry is one key, and is validated first. */
   apply(
     values: Values<Input>,
-    options?: ApplyOptions & { ifRevision?: undefined; failOnHotfix?: false },
+    options?: ApplyOptions & { ifRevision?: never; failOnHotfix?: false },
   ): Promise<ApplyResult>;
   apply(values: Values<Input>, options: ApplyOptions & HotfixOptions): Promise<ApplyResult | ApplyConflict>;
   async apply(values: Values<Input>, options: ApplyOptions = {}): Promise<ApplyResult | ApplyConflict> {

@@ -76,7 +76,7 @@ export function drawApply(
   const options = {
     dryRun,
     requestId: hasId && !draw.session.cluster.haveFaultsEnded ? newRequestId(draw.session) : undefined,
-    ifRevision,
+    ...(ifRevision !== undefined && { ifRevision }),
     failOnHotfix,
     message: draw.chance(0.4) ? drawMessage(draw.random) : undefined,
   };
