@@ -57,7 +57,7 @@ export type { LocksOptions } from "./client/leases/lock_listing.ts";
 export type { RegisterOptions, Registration } from "./client/leases/registration.ts";
 export type { OncePerJob, OncePerOptions, OncePerResult } from "./client/once_per.ts";
 export { NotAppliedError, UnknownOutcomeError } from "./client/outcomes.ts";
-export type { Selection } from "./client/keys/selection.ts";
+export type { PrefixOptions, Selection } from "./client/keys/selection.ts";
 export type { Txn, TxnComparison, TxnCondition, TxnOutcome, TxnStep, TxnStepResult } from "./client/keys/txn.ts";
 export type { WatchedRevision, WatchEvent } from "./client/watch/watch.ts";
 export type { MirroredState } from "./client/watch/mirror.ts";

@@ -4,11 +4,12 @@
  */
 import type { z } from "zod";
 import { ambiguityOf, durationMs } from "../lib/time/duration.ts";
-import { invalidRequest, invalidRequestTo } from "../lib/errors.ts";
+import { invalidRequestTo } from "../lib/errors.ts";
 import { prefixEnd } from "../lib/bytes/key_order.ts";
 import { bytesOfJson } from "../lib/text/key_text.ts";
 import { compareRelations, compareTargets, type KeyRange } from "../wire/mod.ts";
 import type * as schemaParts from "./schema_parts.ts";
+import { rejectWidePrefix } from "./wide_prefix.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -133,12 +134,12 @@ function keyRange(): Field<KeyRange | null> {
   return { names: namesOf(fields), shape: (parts) => shapeOf(fields, parts), read };
 }
 
-/** Rejects the empty prefix, which an unset variable gives. */
 function rangeToDelete(): Field<KeyRange | null> {
+  const prefix = bytes("prefix");
   const read = (json: JsonObject): KeyRange | null => {
-    if (json["prefix"] !== "" && json["prefix_b64"] !== "") return range.read(json);
-    const hint = 'to delete every key: {"op":"del","start":""}';
-    throw invalidRequest("delete", "the prefix is empty", hint);
+    const keys = range.read(json);
+    rejectWidePrefix("delete", prefix.read(json));
+    return keys;
   };
   return { ...range, read };
 }

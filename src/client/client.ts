@@ -35,7 +35,14 @@ import {
   type HistoryPage,
   type RangePage,
 } from "./keys/operations.ts";
-import { rangeOf, rangeToDelete, rangeToWatch, rejectMisplacedSelection, type Selection } from "./keys/selection.ts";
+import {
+  type PrefixOptions,
+  rangeOf,
+  rangeToDelete,
+  rangeToWatch,
+  rejectMisplacedSelection,
+  type Selection,
+} from "./keys/selection.ts";
 import { type RangeHistoryPage, readHistory } from "./keys/history.ts";
 import { searchPage } from "./keys/search.ts";
 import { momentOf } from "./keys/times.ts";
@@ -255,18 +262,21 @@ export class Client {
    */
   async deleteRange(
     selection: Selection,
-    options: CallOptions & RepeatOptions & MessageOptions = {},
+    options: CallOptions & RepeatOptions & MessageOptions & PrefixOptions = {},
   ): Promise<DeleteResult> {
-    const range = rangeToDelete(selection);
     this.checkOptions("deleteRange", options);
+    const range = rangeToDelete(selection, options);
     rejectMisplacedSelection(selection, options);
     return deleteResultOf(await runAnnotated(this, underRequestId(deleteRangeOperation(range), options), options));
   }
 
   /** Runs `then` if all conditions in `if` hold, otherwise `else`, atomically and in one revision. */
-  async txn(txn: Txn, options: CallOptions & SizeOptions & RepeatOptions & MessageOptions = {}): Promise<TxnOutcome> {
+  async txn(
+    txn: Txn,
+    options: CallOptions & SizeOptions & RepeatOptions & MessageOptions & PrefixOptions = {},
+  ): Promise<TxnOutcome> {
     this.checkOptions("txn", options);
-    const operation = txnOperation(txn, { large: options.large });
+    const operation = txnOperation(txn, options);
     checkMisplacedOptions(txn, this.checkOptions);
     return runAnnotated(this, underRequestId(operation, options), options);
   }

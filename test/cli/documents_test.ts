@@ -167,7 +167,7 @@ test("a watch replaces its file only when the document changes, and keeps the la
     const { ino } = fs.statSync(at("app.yaml"));
     await client.txn({ then: ["app/x", "app/x/y"].map((put) => ({ put, value: "1" })) });
     await until(() => watch.output.includes("app.yaml is not updated: it cannot hold the key app/x"));
-    await client.deleteRange({ prefix: "app/x" });
+    await client.deleteRange({ start: "app/x", end: "app/y" });
     await until(() => watch.output.includes("app.yaml is current again"));
     await client.deleteRange({ prefix: "app/" });
     await until(() => watch.output.includes("app.yaml is not updated: there are no keys"));

@@ -69,7 +69,7 @@ test("a dry run skips the comparison only if the cluster is unavailable or the u
     expect(await commandsWith({})(`proa kv import --dry-run -e ${await desertedEndpoint()}`, "a: 1\n")).toMatch(
       uncompared,
     );
-    await admin.addRole({ name: "writer", rights: [{ access: "write", prefix: "" }] });
+    await admin.addRole({ name: "writer", rights: [{ access: "write", start: "" }] });
     await admin.addUser({ name: "ada", password: "secret", roles: ["writer"] });
     await admin.addUser({ name: "root", password: "secret", roles: ["root"] });
     await admin.setAuth(true);

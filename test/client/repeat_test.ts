@@ -85,7 +85,7 @@ test("a write that was not answered is sent again unchanged, with the same id, u
     expect(asked().length).toBe(5);
     expect(new Set(asked().map(({ id, commands }) => `${id} ${commands}`)).size).toBe(1);
     expect(asked()[0]?.id).toMatch(/^1-[0-9a-f]{20}\.1$/);
-    await client.deleteRange({ prefix: "c" });
+    await client.deleteRange({ start: "c", end: "d" });
     expect(asked().at(-1)?.id).toMatch(/^1-[0-9a-f]{20}\.2$/);
   }));
 

@@ -32,7 +32,7 @@ test("a repeat under the id of the error reports the first result, and writes no
     const calls = [
       [(o) => client.put("k", "2", o), { ok: true }],
       [(o) => client.delete("k", o), { deleted: 1 }],
-      [(o) => client.deleteRange({ prefix: "k" }, o), { deleted: 1 }],
+      [(o) => client.deleteRange({ start: "k", end: "l" }, o), { deleted: 1 }],
       [(o) => client.txn({ if: [{ key: "k", value: "1" }], then: [{ delete: "k" }] }, o), { succeeded: true }],
       [async (o) => ({ sum: await client.incr("k", 5, o) }), { sum: 6 }],
       [async (o) => ({ sum: await client.incr("k", 5n, o) }), { sum: 6n }],

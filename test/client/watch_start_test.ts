@@ -96,7 +96,7 @@ test("a watch sees every kind of write, and none from before the call", () =>
     await delayReads(scene, 60);
     const writes: ((lease: number) => Promise<unknown>)[] = [
       () => client.delete("k"),
-      () => client.deleteRange({ prefix: "k" }),
+      () => client.deleteRange({ start: "k", end: "l" }),
       () => client.txn({ then: [{ put: "k", value: "v" }] }),
       () => client.json().put("k", 1),
       () => client.incr("n"),

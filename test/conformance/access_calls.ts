@@ -144,7 +144,7 @@ const userSamples = {
   "GET /v1/roles": root(),
   "POST /v1/roles": change({ body: { name: "new" } }),
   "GET /v1/roles/{name}": [root({ path: "/v1/roles/spare" }), root({ path: "/v1/roles/root" })],
-  "PATCH /v1/roles/{name}": change({ path: "/v1/roles/app", body: { grant: [{ access: "read", prefix: "" }] } }),
+  "PATCH /v1/roles/{name}": change({ path: "/v1/roles/app", body: { grant: [{ access: "read", start: "" }] } }),
   "DELETE /v1/roles/{name}": change({ path: "/v1/roles/spare" }),
 } as const;
 

@@ -56,7 +56,7 @@ export function grants(role: string, count: number, space = "default"): wire.Rul
 /** Enables authentication. The user `app` has a role with the most permissions, one of which covers the prefix `k`. */
 export async function loadAccess(node: MeteredNode): Promise<void> {
   await node.admin("POST /v1/level", { level: wire.supportedLevel });
-  const rights = ["default", "full"].map((space) => ({ access: "readwrite", prefix: "k", space }));
+  const rights = ["default", "full"].map((space) => ({ access: "readwrite", start: "k", end: "l", space }));
   await node.admin("POST /v1/spaces", { name: "full" });
   await node.admin("POST /v1/roles", { name: "app", rights });
   await node.load(changesOfUsers(grants("app", sizes.permissions - rights.length)));

@@ -27,7 +27,7 @@ const samples: Readonly<Record<string, { readonly path?: string; readonly body?:
   "DELETE /v1/kv/{key}": { path: "/v1/kv/app%2Fb" },
   "GET /v1/kv": { path: "/v1/kv?prefix=app/" },
   "PUT /v1/kv": { path: "/v1/kv?key=app/a", body: "1" },
-  "DELETE /v1/kv": { path: "/v1/kv?prefix=app/b" },
+  "DELETE /v1/kv": { path: "/v1/kv?prefix=app/b/" },
   "POST /v1/txn": { body: { then: [{ op: "put", key: "app/a", value: "1" }] } },
   "POST /v1/batch": { body: { ops: [{ op: "put", key: "app/a", value: "1" }] } },
   "POST /v1/leases": { body: { ttl: "1h" } },

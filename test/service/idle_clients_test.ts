@@ -132,7 +132,7 @@ test("a candidate waits behind candidates whose values exceed a response", () =>
     const elected = etcd.invoke("Election/Campaign", { name: bytes("election") });
     await Promise.race([elected, until(() => service.context.watches.count === 1)]);
     expect((await etcd.invoke("Election/Leader", { name: bytes("election") })).kv.value).toHaveLength(value.length);
-    await client.deleteRange({ prefix: "election/k" });
+    await client.deleteRange({ start: "election/k", end: "election/l" });
     expect((await elected).leader.name).toEqual(bytes("election"));
   }));
 
@@ -154,7 +154,7 @@ test("a waiter holds no memory for work while it waits", () =>
     await Promise.all(Array.from({ length: 1000 }, (_, at) => client.put(`lock/k${at}`, "")));
     const locked = etcd.invoke("Lock/Lock", { name: bytes("lock") });
     await until(() => context.watches.count === 1 && context.memory.usedBytes === 0);
-    await client.deleteRange({ prefix: "lock/k" });
+    await client.deleteRange({ start: "lock/k", end: "lock/l" });
     await locked;
   }));
 

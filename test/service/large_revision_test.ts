@@ -73,7 +73,7 @@ async function deleteAndCompact({ client, service, url }: SmallNode, count: numb
   await until(() => watches.count === count);
   const other = memory.open({ owner: "", connection: {}, kind: "call" });
   other.add(memory.bytesMax);
-  const { revision } = await client.deleteRange({ prefix: "k" });
+  const { revision } = await client.deleteRange({ start: "k", end: "l" });
   await client.put("later", "1");
   const body = JSON.stringify({ revision: revision + 1 });
   expect((await fetch(`${url}/v1/compact`, { method: "POST", body })).status).toBe(200);
@@ -100,7 +100,7 @@ test("in 256 MiB, a gateway watch without fragments stays within the memory budg
       const lines = linesOf(await gatewayWatch(node, false));
       await lines.next();
       await until(() => watches.count === 1);
-      await node.client.deleteRange({ prefix: "k" });
+      await node.client.deleteRange({ start: "k", end: "l" });
       expect(JSON.parse((await lines.next()).value).result.events).toHaveLength(80);
       expect(memory.peakBytes).toBeLessThan(memory.bytesMax);
       await lines.return(undefined);
@@ -133,7 +133,7 @@ test("large events of another watch do not stall a revision that is being sent i
     for (const request of [{ ...everyKey, fragment: true }, { key: bytes("later") }])
       stream.send(createRequest(request));
     await until(() => service.context.watches.count === 2);
-    await client.deleteRange({ prefix: "k" });
+    await client.deleteRange({ start: "k", end: "l" });
     const counts = [0, 0];
     const receive = async (): Promise<void> => {
       const { watch_id, events } = await stream.next();

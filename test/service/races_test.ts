@@ -137,7 +137,7 @@ test("a deposed leader does not tell an ended token what is compacted", () =>
 test("a watch completes a revision whose later pages have no matching change", () =>
   inVirtualTime({ nodes: 1 }, async ({ world, client, leader }) => {
     await Promise.all(Array.from({ length: 10_001 }, (_, at) => client.put(`k${at}`, "")));
-    const { revision } = await client.deleteRange({ prefix: "k" });
+    const { revision } = await client.deleteRange({ start: "k", end: "l" });
     let text = "";
     for await (const chunk of (await fetch(`${leader.url}/v1/watch?start=k0&end=k10&from=${revision}`)).body)
       if (/^(id|): /m.test((text += Buffer.from(chunk)))) break;

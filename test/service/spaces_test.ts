@@ -244,7 +244,7 @@ test("permissions are granted per space", async () => {
     ]);
     const unknown = await send(url, "PATCH /v1/roles/writing", {
       headers: basic("root"),
-      body: { grant: [{ access: "read", space: "b", prefix: "" }] },
+      body: { grant: [{ access: "read", space: "b", start: "" }] },
     });
     expect(errorIn(unknown.answer).code).toBe("NO_SPACE");
     expect(errorIn((await send(url, "GET /v1/spaces/b/kv/x")).answer).code).toBe("UNAUTHORIZED"); // and no names

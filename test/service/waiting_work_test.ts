@@ -67,7 +67,7 @@ test("a filtered range keeps no page while it waits", () =>
 test("a watch of a large revision keeps no page while it waits", () =>
   withSmallNode(async (node) => {
     await putSmallKeys(node);
-    const { revision } = await node.client.deleteRange({ prefix: "s" });
+    const { revision } = await node.client.deleteRange({ start: "s", end: "t" });
     const create_request = { ...range, start_revision: revision, prev_kv: true, fragment: true };
     const stop = new AbortController();
     const request = { method: "POST", body: JSON.stringify({ create_request }), signal: stop.signal };

@@ -2,6 +2,7 @@
 import { parseBound, parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { type PrefixFlags, rejectUnseparatedPrefix, rejectWidePrefix } from "../../input/prefix_checks.ts";
 import { usageError } from "../../parser/usage_error.ts";
+import { acceptedPrefixJson } from "../../../src/api/wide_prefix.ts";
 import { prefixEnd } from "../../../src/lib/bytes/key_order.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isRecord } from "../../../src/lib/text/json.ts";
@@ -61,11 +62,10 @@ export function checkedDeletion(operation: unknown, subcommand: string, request:
   const prefix = bytesOfJson("prefix", operation);
   rejectUnseparatedPrefix(`kv ${subcommand}`, prefix && utf8Text(prefix), request, { isOption: false });
   const name = ["prefix", "prefix_b64", "start", "start_b64"].find((each) => operation[each] === "");
-  if (name === undefined) return operation;
-  if (!request.allowEmptyPrefix) {
+  if (name !== undefined && !request.allowEmptyPrefix) {
     const hint = "add --allow-empty-prefix if that is intended";
     throw new ProaError("USAGE", `Cannot delete: the ${name} is empty, so it does not limit the range`, { hint });
   }
-  const isEverything = name.startsWith("prefix") && Object.keys(operation).length === 2;
-  return isEverything ? { op: "del", start: "" } : operation;
+  const isOnlyPrefix = prefix !== null && Object.keys(operation).length === 2;
+  return isOnlyPrefix ? { op: "del", ...acceptedPrefixJson(prefix) } : operation;
 }

@@ -16,6 +16,7 @@ import { adminOf } from "../../client/admin.ts";
 import { clientOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
 import type { Json } from "../../../src/api/types.ts";
+import { acceptedPrefixJson } from "../../../src/api/wide_prefix.ts";
 import { operandWords, prefixFlags } from "../../../src/lib/text/shell_quote.ts";
 import { escapeName } from "../../output/escape.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
@@ -141,7 +142,7 @@ function rangeOf(
   const begin = prefix === true ? key : prefix;
   if (begin !== undefined) {
     if (end === undefined && (prefix === true || key === undefined))
-      return jsonBytes("prefix", parseBound({ text: begin, encoding, verb: subcommand }));
+      return acceptedPrefixJson(parseBound({ text: begin, encoding, verb: subcommand }));
     throw usageError(`role ${subcommand}`, "--prefix and a key or range are mutually exclusive");
   }
   if (key === undefined || prefix === true) throw usageError(`role ${subcommand}`, "no keys were given");

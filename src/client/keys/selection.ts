@@ -1,4 +1,5 @@
 /** Key ranges in calls of the client library. */
+import { widePrefixProblem } from "../../api/wide_prefix.ts";
 import { prefixEnd, successor } from "../../lib/bytes/key_order.ts";
 import type { KeyRange } from "../../wire/mod.ts";
 import { bytesOf, type Bytes } from "./key_value.ts";
@@ -9,6 +10,12 @@ import { invalidCall } from "../outcomes.ts";
 export type Selection =
   | { readonly prefix: Bytes; readonly start?: undefined; readonly end?: undefined }
   | { readonly start?: Bytes; readonly end?: Bytes; readonly prefix?: undefined };
+
+/** An option of the calls that delete or replace the keys of a prefix. */
+export interface PrefixOptions {
+  /** Accepts the empty prefix, and a prefix such as `app` that lacks a final separator and so also covers `app2/a`. */
+  readonly allowAnyPrefix?: boolean | undefined;
+}
 
 const shape = { prefix: "checked", start: "checked", end: "checked" } as const;
 
@@ -32,18 +39,26 @@ export function rangeOf(selection: Selection): KeyRange {
 }
 
 /** Like {@link rangeOf}, but an unknown, unset or empty field is an error too: it would widen the range that is deleted. */
-export function rangeToDelete(selection: Selection): KeyRange {
+export function rangeToDelete(selection: Selection, options: PrefixOptions): KeyRange {
   checkFields(selection, shape, "selection", noOtherFields);
   const range = rangeOf(selection);
-  if (selection.prefix !== undefined && range.start.length === 0)
-    throw invalidCall("Invalid selection: prefix is empty; to delete every key, pass {}");
-  if (selection.prefix !== undefined) return range;
+  if (selection.prefix !== undefined) {
+    checkPrefix("delete", range.start, options);
+    return range;
+  }
   if ("prefix" in selection && selection.start === undefined && selection.end === undefined)
     throw invalidCall("Invalid selection: prefix is undefined");
   for (const [name, bound] of Object.entries(selection))
     if (name !== "prefix" && bytesOf(bound as Bytes, name).length === 0)
       throw invalidCall(`Invalid selection: ${name} is empty; omit it for an open range`);
   return range;
+}
+
+/** Throws INVALID_REQUEST for a prefix that covers more keys than it seems to, unless the options accept it. */
+export function checkPrefix(action: string, prefix: Uint8Array, { allowAnyPrefix }: PrefixOptions): void {
+  const problem = allowAnyPrefix === true ? null : widePrefixProblem(prefix);
+  if (problem !== null)
+    throw invalidCall(`Cannot ${action}: ${problem}, so it covers other keys; the option allowAnyPrefix accepts that`);
 }
 
 /** The range of a watch, which may also name a single key. */

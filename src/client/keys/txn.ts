@@ -25,7 +25,7 @@ import { frameBytesMax } from "../rpc/frame.ts";
 import { bytesOf, type Bytes, type KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation, rangeOperation } from "./operations.ts";
 import type { RangePage } from "./operations.ts";
-import { rangeOf, rangeToDelete, type Selection } from "./selection.ts";
+import { type PrefixOptions, rangeOf, rangeToDelete, type Selection } from "./selection.ts";
 import { checkFields, noOtherFields, onlyField, type Shape } from "../arguments.ts";
 import type { OptionCheck } from "../options.ts";
 
@@ -87,10 +87,11 @@ export interface TxnOutcome {
 }
 
 /** Throws a {@link NotAppliedError} if the transaction is invalid. */
-export function txnOperation(txn: RecordingTxn, { large = false }: SizeOptions = {}): Operation<TxnOutcome> {
+export function txnOperation(txn: RecordingTxn, options: SizeOptions & PrefixOptions = {}): Operation<TxnOutcome> {
+  const { large = false } = options;
   // Another list, such as etcd's `compare`, holds conditions or steps.
   checkFields(txn, txnShape, "transaction", { isRestriction: (_, value) => Array.isArray(value) });
-  const stepsOf = (steps: readonly TxnStep[] = []): readonly Step[] => steps.map((step) => stepOf(step, large));
+  const stepsOf = (steps: readonly TxnStep[] = []): readonly Step[] => steps.map((step) => stepOf(step, options));
   const branches = { then: stepsOf(txn.then), else: stepsOf(txn.else) };
   const compare = (txn.if ?? []).map(comparisonOf);
   const parts = { compare, then: bytesOfSteps(branches.then), else: bytesOfSteps(branches.else) };
@@ -160,7 +161,7 @@ function encodeLarge(txn: Parameters<typeof encodeLargeTxn>[0]): Uint8Array {
   }
 }
 
-function stepOf(step: TxnStep, large: boolean): Step {
+function stepOf(step: TxnStep, options: SizeOptions & PrefixOptions): Step {
   checkFields(step, stepShape, "transaction step", { isRestriction: (name) => name === "ttlMs" });
   onlyField(step, stepKinds, "transaction step");
   if ("put" in step) {
@@ -168,13 +169,14 @@ function stepOf(step: TxnStep, large: boolean): Step {
     if (!Number.isSafeInteger(lease) || lease < 0)
       throw invalidCall(`Cannot put: lease is ${lease}, not the id of a lease`);
     const command = { key: bytesOf(step.put), value: bytesOf(step.value, "value"), ifRevision: null, lease };
-    return { kind: "write", operation: putOperation(command, { large }) };
+    return { kind: "write", operation: putOperation(command, { large: options.large }) };
   }
   if ("get" in step) return { kind: "get", operation: getOperation(bytesOf(step.get), latest) };
   if ("delete" in step) {
     return { kind: "write", operation: deleteOperation({ key: bytesOf(step.delete), ifRevision: null }) };
   }
-  if ("deleteRange" in step) return { kind: "write", operation: deleteRangeOperation(rangeToDelete(step.deleteRange)) };
+  if ("deleteRange" in step)
+    return { kind: "write", operation: deleteRangeOperation(rangeToDelete(step.deleteRange, options)) };
   const query = { ...rangeOf(step.range), limit: null, keysOnly: false, revision: null };
   return { kind: "range", operation: rangeOperation(query, "linearizable") };
 }

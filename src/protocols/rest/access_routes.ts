@@ -13,7 +13,7 @@ import {
 } from "../../service/access/users.ts";
 import { durationMs } from "../../lib/time/duration.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
-import { userJson, roleJson, rightOf } from "../../service/access/rules_json.ts";
+import { userJson, roleJson, rightOf, grantedRightOf } from "../../service/access/rules_json.ts";
 import { addCertificate, listCertificates, revokeCertificate } from "../../service/access/certificates.ts";
 import { issueClientCertificate } from "../../service/access/certificate_issue.ts";
 import { updateContext } from "../../service/access/client_context.ts";
@@ -90,7 +90,7 @@ export const accessHandlers = routeHandlers({
   async "POST /v1/roles"(exchange, { body: { name: given, rights = [] } }) {
     const name = checkedName("role", given);
     await findSpaces(exchange, rights);
-    const allowed = rights.map((right): RulesChange => ({ kind: "allow", name, right: rightOf(right) }));
+    const allowed = rights.map((right): RulesChange => ({ kind: "allow", name, right: grantedRightOf(right) }));
     await changeRules(exchange, [{ kind: "addRole", name }, ...allowed]);
     return afterChange(showRole(exchange, name));
   },
@@ -103,7 +103,7 @@ export const accessHandlers = routeHandlers({
         name,
         right: rightOf({ access: "readwrite", ...range }),
       })),
-      ...grant.map((right): RulesChange => ({ kind: "allow", name, right: rightOf(right) })),
+      ...grant.map((right): RulesChange => ({ kind: "allow", name, right: grantedRightOf(right) })),
     ];
     if (changes.length === 0) return showRole(exchange, name);
     await changeRules(exchange, changes);

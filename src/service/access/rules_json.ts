@@ -5,6 +5,7 @@ import { invalidRequestTo } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/bytes/key_order.ts";
 import { defaultSpace, keyBytesMax, type KeyRange, type Right } from "../../wire/mod.ts";
 import type { Json } from "../../api/types.ts";
+import { rejectWidePrefix } from "../../api/wide_prefix.ts";
 
 type RequestedRight = NonNullable<Json<"newRole">["rights"]>[number];
 type RightJson = Json<"role">["rights"][number];
@@ -38,6 +39,13 @@ export function rangeOf(body: Omit<RequestedRight, "access">): KeyRange {
 
 export function rightOf({ access, space = defaultSpace, ...range }: RequestedRight): Right {
   return { access, space, ...rangeOf(range) };
+}
+
+/** Like {@link rightOf}, for a new permission. An existing permission can be revoked by any prefix. */
+export function grantedRightOf(requested: RequestedRight): Right {
+  const right = rightOf(requested);
+  if ((requested.prefix ?? requested.prefix_b64) !== undefined) rejectWidePrefix("grant the permission", right.start);
+  return right;
 }
 
 export function rightJson({ space, access, start, end }: Right): RightJson {

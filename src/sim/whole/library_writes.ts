@@ -25,8 +25,8 @@ const memberChange = ["dryRun"] as const;
 export const libraryWrites = {
   "Client.put": put,
   "Client.delete": remove,
-  "Client.deleteRange": ["requestId", "message"],
-  "Client.txn": ["large", "requestId", "message"],
+  "Client.deleteRange": ["allowAnyPrefix", "requestId", "message"],
+  "Client.txn": ["allowAnyPrefix", "large", "requestId", "message"],
   "Client.update": ["message"],
   "Client.incr": ["requestId"],
   "Client.apply": apply,

@@ -131,7 +131,7 @@ async function withClients(options: { isWritable: boolean }, body: (scene: Scene
 
 async function startClients(cluster: ManagedCluster, administrator: Administrator, options): Promise<Scene> {
   const { admin } = administrator.contextOn(cluster.leader);
-  await admin.addRole({ name: "shop", rights: [{ access: "readwrite", prefix: "" }] });
+  await admin.addRole({ name: "shop", rights: [{ access: "readwrite", start: "" }] });
   await admin.addUser({ name: "shop", password: null, roles: ["shop"] });
   const exportedAt = cluster.timeline.now;
   const machines = [];

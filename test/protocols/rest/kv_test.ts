@@ -226,11 +226,11 @@ test("ranges are listed in byte order and paginated", () =>
 
 test("a range is deleted in one revision", () =>
   withSingleNode(async ({ url }) => {
-    for (const key of ["a1", "a2", "b1", "c1"]) await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "v" });
+    for (const key of ["a/1", "a/2", "b1", "c1"]) await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "v" });
     const remove = async (query: string): Promise<unknown> =>
       json(await fetch(`${url}/v1/kv${query}`, { method: "DELETE" }));
-    expect(await remove("?prefix=a")).toEqual({ revision: 6, deleted: 2 });
-    expect(await remove("?prefix=a")).toEqual({ revision: 6, deleted: 0 });
+    expect(await remove("?prefix=a/")).toEqual({ revision: 6, deleted: 2 });
+    expect(await remove("?prefix=a/")).toEqual({ revision: 6, deleted: 0 });
     expect(await remove("?start=b&end=c")).toEqual({ revision: 7, deleted: 1 });
     expectFields(await errorOf(await fetch(`${url}/v1/kv`, { method: "DELETE" })), { code: "INVALID_REQUEST" });
     expectFields(await errorOf(await fetch(`${url}/v1/kv?prefix=`, { method: "DELETE" })), {
@@ -258,7 +258,7 @@ test("an invalid request is rejected with a message that names the mistake", () 
       ["/v1/kv/k", "not a mod revision in double quotes", { method: "PUT", body: "v", headers: { "If-Match": "5" } }],
       ["/v1/kv/k", "not a mod revision", { method: "PUT", body: "v", headers: { "If-None-Match": '"5", 6' } }],
       ["/v1/kv/k", "not a mod revision", { headers: { "If-None-Match": "," } }],
-      ["/v1/kv?prefix=a", "a range has no revision to match", { method: "DELETE", headers: { "If-Match": '"1"' } }],
+      ["/v1/kv?prefix=a/", "a range has no revision to match", { method: "DELETE", headers: { "If-Match": '"1"' } }],
       ["/v1/kv/k", 'X-Proa-Timeout-Ms is "60001"', { headers: { "X-Proa-Timeout-Ms": "60001" } }],
       ["/v1/kv/k", 'X-Proa-Timeout-Ms is "soon"', { headers: { "X-Proa-Timeout-Ms": "soon" } }],
     ];

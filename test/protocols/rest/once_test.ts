@@ -35,8 +35,8 @@ test("a request with an Idempotency-Key is applied once, and retries get the sam
         ["POST", `/v1/txn?${query}`, txn.replace('"k"', '"l3"')],
       ]),
       ["DELETE", "/v1/kv/l2?message=m"],
-      ["DELETE", "/v1/kv?prefix=l3&message=m"],
-      ["DELETE", "/v1/kv?prefix=l"],
+      ["DELETE", "/v1/kv?start=l3&end=l4&message=m"],
+      ["DELETE", "/v1/kv?start=l&end=m"],
       ["POST", "/v1/leases", '{"ttl":"1m"}'],
       ["DELETE", "/v1/leases/1"],
     ].entries()) {

@@ -18,7 +18,7 @@ test("a transaction takes one of its branches, and returns the result of each op
         { op: "get", key: "k" },
         { op: "range", prefix: "", limit: 1 },
         { op: "get", key: "none" },
-        { op: "del", prefix: "k" },
+        { op: "del", start: "k", end: "l" },
       ],
     };
     expect(await json(swap)).toEqual({

@@ -21,7 +21,7 @@ function withWriter(use: (write: Write, node: TestNode) => Promise<void>, space 
     const { url } = single;
     if (space !== "default") {
       await send(url, "POST /v1/spaces", { headers: basic("root"), body: { name: space, quota_bytes: 200_000 } });
-      const grant = [{ access: "write", space, prefix: "" }];
+      const grant = [{ access: "write", space, start: "" }];
       await send(url, "PATCH /v1/roles/writing", { headers: basic("root"), body: { grant } });
     }
     using connection = connectRpc(single, { space, ...basic("writer") });

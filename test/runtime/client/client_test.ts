@@ -141,7 +141,7 @@ test("a transaction applies one of its branches in a single revision", () =>
     expect(page?.kind === "range" && page.page.items.map(({ keyText }) => keyText)).toEqual(["b", "c"]);
     const other = await client.txn({
       if: [{ key: "b", modRevision: 4 }],
-      else: [{ deleteRange: { prefix: "b" } }, { get: "a" }],
+      else: [{ deleteRange: { start: "b", end: "c" } }, { get: "a" }],
     });
     expect(other).toEqual({
       succeeded: false,

@@ -1,4 +1,5 @@
 /** The routes under /v1/kv, for one key or a range of keys (docs/reference/http.md). */
+import { rejectWidePrefix } from "../../../api/wide_prefix.ts";
 import { invalidRequest, proa, ProaError } from "../../../lib/errors.ts";
 import { rangeOfKey } from "../../../lib/bytes/key_order.ts";
 import { timeText } from "../../../lib/time/moment.ts";
@@ -159,7 +160,7 @@ async function deleteRange(exchange: Exchange, query: Query<"DELETE /v1/kv">): P
   const range = rangeOf(query, "delete");
   if (range === null)
     throw invalidRequest("delete", "neither a key nor a range is given", "?key=K, ?prefix=P, or ?start=A&end=B");
-  if (query.prefix?.length === 0) throw invalidRequest("delete", "the prefix is empty", "to delete every key: ?start=");
+  rejectWidePrefix("delete", query.prefix);
   if (exchange.request.headers.has("if-match") || exchange.request.headers.has("if-none-match")) {
     throw invalidRequest("delete", "a range has no revision to match", "omit If-Match and If-None-Match");
   }

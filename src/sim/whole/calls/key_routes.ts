@@ -61,7 +61,7 @@ export const keyRouteCalls: Readonly<
   },
   "DELETE /v1/kv"(draw) {
     if (draw.chance(0.5)) return writeKey(draw, "query", draw.deletion());
-    const range = draw.range();
+    const range = deletable(draw.range());
     const annotation = draw.message();
     return {
       ...routeCall(draw, "DELETE /v1/kv", { query: { ...keyParameters(range), ...messageParameter(annotation) } }),
@@ -331,8 +331,13 @@ function leaseJsonOf({ lease, ttlMs }: { readonly lease: number; readonly ttlMs:
   return { lease: lease || undefined, ttl: ttlMs === 0 ? undefined : `${ttlMs / 1000}s` };
 }
 
+/** A delete takes a prefix without a final separator only as a range. */
+function deletable<Keys extends { readonly start: string; readonly isPrefix?: boolean }>(keys: Keys): Keys {
+  return keys.start.endsWith("/") ? keys : { ...keys, isPrefix: false };
+}
+
 function operationJson(operation: Operation): object {
-  const keys = keyFields(operation);
+  const keys = keyFields(operation.kind === "deleteRange" ? deletable(operation) : operation);
   if (operation.kind === "get" || operation.kind === "range") return { op: operation.kind, ...keys };
   const ifRevision = operation.kind === "deleteRange" ? null : operation.ifRevision;
   const condition = ifRevision === 0 ? { if_absent: true } : { if_rev: ifRevision ?? undefined };

@@ -71,7 +71,8 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     return {
       input,
       takesId: true,
-      send: (client, limits) => client.deleteRange(selectionOf(input), { ...limits, ...annotationOptionsOf(input) }),
+      send: (client, limits) =>
+        client.deleteRange(selectionOf(input), { ...limits, ...annotationOptionsOf(input), allowAnyPrefix: true }),
       ...expectCommand(input, writeResult),
     };
   },
@@ -372,7 +373,7 @@ export function putCall(put: Put & KeyCommand): LibraryCall {
 
 export function txnCall(input: Transaction & KeyCommand): LibraryCall {
   const txn = { if: input.conditions.map(conditionOf), then: input.then.map(stepOf), else: input.else.map(stepOf) };
-  const options = { ...annotationOptionsOf(input), large: input.then.length > txnOperationsMax };
+  const options = { ...annotationOptionsOf(input), large: input.then.length > txnOperationsMax, allowAnyPrefix: true };
   return {
     input: { ...txn, annotation: input.annotation },
     takesId: true,

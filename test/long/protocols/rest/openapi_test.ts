@@ -167,7 +167,7 @@ async function askSpaces(ask: Ask): Promise<void> {
 
 const rightsOfAllForms = [
   { access: "read", key: "a", space: "default" },
-  { access: "write", prefix: "a" },
+  { access: "write", prefix: "a/" },
   { access: "readwrite", start: "a", end: "c" },
   { access: "read", key_b64: "/w==" },
   { access: "read", prefix_b64: "/g==" },
@@ -274,7 +274,7 @@ async function askLeases(ask: Ask): Promise<void> {
 async function askBatches(ask: Ask): Promise<void> {
   const binary = { key_b64: "/w==", value_b64: "/w==" };
   const range = [
-    { op: "del", prefix: "x" },
+    { op: "del", prefix: "x/" },
     { op: "del", prefix_b64: "/w4=" },
     { op: "del", start: "x", end: "y" },
     { op: "del", start_b64: "/w4=", end_b64: "/w8=" },
@@ -335,7 +335,7 @@ async function askBatches(ask: Ask): Promise<void> {
 async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
   const half = "w".repeat(600 * 1024);
   await ask("POST /v1/txn", json({ then: ["w1", "w2"].map((key) => ({ op: "put", key, value: half })) }));
-  await ask("DELETE /v1/kv?prefix=w");
+  await ask("DELETE /v1/kv?prefix=w/");
   await ask("DELETE /v1/kv?key=%ff");
   for (const query of ["from=2&previous=true", "initial=true"]) {
     const watch = await ask(`GET /v1/watch?${query}`);

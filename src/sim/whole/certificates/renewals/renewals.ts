@@ -73,7 +73,7 @@ async function setUp(stage: RenewalStage): Promise<void> {
   const { cluster, administrator } = stage;
   await administrator.initialize();
   for (const host of cluster.machines.slice(1, -1)) await administrator.addHost(host);
-  const rights = [{ access: "readwrite", prefix: "" } as const];
+  const rights = [{ access: "readwrite", start: "" } as const];
   await administrator.insist("add a role", ({ admin }) => admin.addRole({ name: role, rights }));
   for (const user of users) await addUser(stage, user);
   await stage.write();
