@@ -196,6 +196,7 @@ export const deploymentList = z.object({
       ...deploymentRecord,
       number: number.describe("counts the deployments of the prefix, from 1"),
       status: z.enum(["current", "rolled_back", "superseded"]).describe("current for the deployment in effect"),
+      check_failed: z.boolean().optional().describe("set if it has failed the check of kv apply --check"),
     }),
   ),
   rollbacks: z.array(

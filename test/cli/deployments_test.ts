@@ -121,7 +121,7 @@ revision 3  TIME  (no author)
 );
 
 test("kv apply --check undoes the apply unless its command succeeds, and keeps stdout for JSON", () =>
-  withDeployments(async ({ client, env }) => {
+  withDeployments(async ({ client, env, proa }) => {
     const [program, ...words] = proaCommand;
     const apply = (check: string, stdin = "host: db4\npool: 3\n") =>
       run(program, [...words, ..."kv apply - --from yaml --prefix app/ --json --check".split(" "), check], {
@@ -138,6 +138,8 @@ test("kv apply --check undoes the apply unless its command succeeds, and keeps s
       expect(await apply(check)).toMatchObject({ status, stderr: expect.stringContaining("The apply was undone") });
       expect((await client.get("app/host")).text).toBe("db3");
     }
+    const { deployments } = JSON.parse(await proa("kv history --prefix app/ --deployments --json"));
+    expect(deployments.filter((one) => one.check_failed).map((one) => one.number)).toEqual([6, 5, 4]);
     const { status, stdout } = await apply("echo healthy");
     expect([status, JSON.parse(stdout).deployment]).toEqual([0, 7]);
     expect((await client.apply("app/", { host: "db4", pool: 4 })).deployment).toBe(8);

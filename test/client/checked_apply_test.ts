@@ -110,11 +110,42 @@ test("the failed check of an apply without changes undoes only a deployment that
     expect(await client.revision()).toBe(revision);
   }));
 
-test("a hotfix prevents the undo, and a later rollback skips that deployment", () =>
+test.each([9, 10])("at level %d, a failed check keeps the hotfixes, and undoes the rest in one revision", (level) =>
+  afterFirst(
+    async (client) => {
+      const { applied } = await startCheck(client, { a: 2, b: 2, c: 2, d: 2 });
+      await client.put("app/b", "9");
+      const { revision } = await client.put("app/c", "9");
+      const error = await undoApply({ ...applied, client }, "the check exited with 1");
+      expect(error.message).toContain("The apply was undone, except for later writes to app/b, app/c");
+      expect(await client.revision()).toBe(revision + 1);
+      expect((await client.range({ prefix: "app/" })).items.map(({ text }) => text)).toEqual(["1", "9", "9"]);
+      const { conflicts } = await client.apply("app/", { a: 3, b: 1 }, { failOnHotfix: true });
+      expect(conflicts).toMatchObject([{ key: "b" }, { key: "c" }]);
+    },
+    { level },
+  ),
+);
+
+test("a failed check restores no key above or below a hotfix", async () => {
+  for (const [before, after] of [
+    ["c", "c/d"],
+    ["c/d", "c"],
+  ])
+    await afterFirst(async (client) => {
+      await (await startCheck(client, { ...first, [before]: 1 })).pass();
+      const check = await startCheck(client, { ...second, [after]: 2 });
+      const { revision } = await client.put(`app/${after}`, "9");
+      expect(await check.fail()).toBe("stuck");
+      expect(await client.revision()).toBe(revision);
+    });
+});
+
+test("a hotfix of every change leaves nothing to undo, and a later rollback skips that deployment", () =>
   afterFirst(async (client) => {
     const check = await startCheck(client, second);
     await client.put("app/a", "9");
-    expect(await check.fail()).toBe("stuck");
+    expect(await check.fail()).toBe("overwritten");
     await client.apply("app/", { a: 9, b: 2 });
     expect((await client.rollback("app/")).deployment).toBe(1);
   }));

@@ -134,13 +134,12 @@ changeTest(
   },
 );
 
-changeTest("the undo changes nothing after a hotfix during the check", async (pipeline) => {
+changeTest("the undo keeps a hotfix that was made during the check", async (pipeline) => {
   pipeline.write("production.yaml", "db: {host: db2}\nworkers: 2\n");
   pipeline.write("check.sh", `${hotfix}; exit 1`);
   const result = await pipeline.job("deploy");
-  expect(result).toEqual(ended(6, "The apply is still in effect"));
-  expect(result.log).toContain("app/workers cannot be reverted");
-  expect(await pipeline.values()).toEqual({ ...production, "db/host": "db2", workers: "16" });
+  expect(result).toEqual(ended(7, "The apply was undone, except for later writes to app/workers"));
+  expect(await pipeline.values()).toEqual({ ...production, workers: "16" });
 });
 
 changeTest("a signal during the check undoes the deployment", async (pipeline) => {

@@ -1,6 +1,8 @@
 /** Implements `proa kv apply --check`: runs a command after the apply, and undoes the apply unless that command succeeds. */
 import { connectorOf } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
+import { shortList } from "../../import/pair.ts";
+import { escapeBytes } from "../../output/escape.ts";
 import { err, warn } from "../../output/output.ts";
 import { errorReport } from "../../output/error_report.ts";
 import type { Supervisor } from "../../process/supervisor.ts";
@@ -93,12 +95,13 @@ export async function undoApply(applied: Omit<ReportedApply, "report">, cause: s
   const outcome = await rejectApply(client, applied, `Undo: ${cause}`);
   const subject = hasWritten ? "The apply" : "The unchecked deployment";
   if (outcome.kind !== "stuck") {
-    const isChanged = hasWritten || outcome.kind === "undone";
+    const kept = outcome.kind === "undone" ? outcome.kept.map((key) => escapeBytes(key)) : [];
+    const undone = `${subject} was undone${kept.length === 0 ? "" : `, except for later writes to ${shortList(kept)}`}`;
     return new ProaError(
       "CHECK_FAILED",
-      `${outcome.kind === "undone" ? `${subject} was undone` : outcomeTexts[outcome.kind]}: ${cause}`,
+      `${outcome.kind === "undone" ? undone : outcomeTexts[outcome.kind]}: ${cause}`,
       {
-        applied: isChanged ? "yes" : "no",
+        applied: hasWritten || outcome.kind === "undone" ? "yes" : "no",
       },
     );
   }
@@ -117,5 +120,6 @@ export async function undoApply(applied: Omit<ReportedApply, "report">, cause: s
 const outcomeTexts = {
   replaced: "Nothing was undone, because the apply is no longer in effect",
   accepted: "Nothing was undone, because the deployment was accepted before",
+  overwritten: "Nothing was undone, because hotfixes have replaced all changes of the deployment",
   unchanged: "The apply had no changes to undo",
 } as const;

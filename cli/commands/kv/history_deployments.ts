@@ -62,10 +62,10 @@ function filterOf(
 
 function deploymentsTable(listed: readonly ListedDeployment[], selected: Uint8Array): string {
   const hasOthers = listed.some(({ prefix }) => compareBytes(prefix, selected) !== 0);
-  const rows = listed.map(({ prefix, number, status, revision, second, author, message }) => [
+  const rows = listed.map(({ prefix, number, status, check, revision, second, author, message }) => [
     ...(hasOthers ? [escapeBytes(prefix)] : []),
     String(number),
-    statusTexts[status],
+    statusTexts[status] + (check === "failed" ? ", check failed" : ""),
     String(revision),
     second === null ? "-" : localTimeText(1000 * second),
     authorText(author || null),

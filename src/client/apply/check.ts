@@ -10,7 +10,7 @@ import { compareBytes, prefixEnd } from "../../lib/bytes/key_order.ts";
 import { proa, ProaError } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/text/key_text.ts";
 import { optionWords } from "../../lib/text/shell_quote.ts";
-import { type CheckState, type StoredDeployment, writeDeployment } from "../../wire/mod.ts";
+import { type CheckState, keyText, type StoredDeployment, writeDeployment } from "../../wire/mod.ts";
 import type { HistoryPin } from "../history_pin.ts";
 import { type DeployedPrefix, numberAt, numbered } from "../keys/deployments.ts";
 import { withRecords } from "../keys/txn.ts";
@@ -32,7 +32,9 @@ export interface CheckedApply {
 }
 
 export type Rejection =
-  | { readonly kind: "undone" | "replaced" | "accepted" | "unchanged" }
+  /** `kept`: the keys that the undo has left to a later write. */
+  | { readonly kind: "undone"; readonly kept: readonly Uint8Array[] }
+  | { readonly kind: "replaced" | "overwritten" | "accepted" | "unchanged" }
   | ({ readonly kind: "stuck"; readonly error: ProaError } & UndoStep);
 
 interface UndoStep {
@@ -70,32 +72,40 @@ export async function acceptApply(client: CheckClient, applied: CheckedApply): P
   });
 }
 
-/** Records that the check has failed, and goes back until a deployment is in effect that has not. Each step is one revision. */
+/**
+ * Records that the check has failed, and goes back until a deployment is in effect that has not. Each step is one revision.
+ * It keeps the hotfixes, so the result is the same whether a hotfix lands just before or just after the undo.
+ */
 export async function rejectApply(client: CheckClient, applied: CheckedApply, message: string): Promise<Rejection> {
   const { prefix, hasWritten, pin } = applied;
-  const options = { asDeployment: true, message };
+  const kept = new Map<string, Uint8Array>();
+  let outcome: Rejection | null = null;
+  const undo = async (revision: number, onlyInEffect: boolean): Promise<Rejection> => {
+    const target = { prefix, revision, pin, onlyInEffect, keepsHotfixes: true };
+    const { skipped, revisions } = await undoRevision(client, target, { asDeployment: true, message });
+    for (const key of skipped) kept.set(keyText(key), key);
+    const isOverwritten = revisions === 0 && skipped.length > 0 && outcome === null;
+    return isOverwritten ? { kind: "overwritten" } : { kind: "undone", kept: [...kept.values()] };
+  };
   let step: UndoStep = { revision: hasWritten ? applied.revision : null, earlier: null };
   try {
     const own = await record(client, applied, "failed");
     if (own === null) {
       if (!hasWritten) return { kind: "unchanged" };
       if (await isDeployedOver(client, applied)) return { kind: "replaced" };
-      await undoRevision(client, applied, options);
-      return { kind: "undone" };
+      return await undo(applied.revision, false);
     }
-    let isUndone = false;
     for (let below = own.revision + 1; ;) {
       const deployed = await deployedPrefixOf(client, applied);
       const current = inEffect(deployed);
       if (current?.check !== "failed" || current.revision >= below) {
-        if (isUndone) return { kind: "undone" };
+        if (outcome !== null) return outcome;
         return { kind: current?.revision !== own.revision ? "replaced" : hasWritten ? "accepted" : "unchanged" };
       }
       const { revision, number } = current;
       step = { revision, earlier: revision === own.revision ? null : number };
       try {
-        await undoRevision(client, { prefix, revision, pin, onlyInEffect: true }, options);
-        isUndone = true;
+        outcome = await undo(revision, true);
       } catch (error) {
         const isRefused = error instanceof ProaError && error.code === "PRECONDITION_FAILED";
         if (!isRefused || inEffect(await deployedPrefixOf(client, applied))?.revision === revision) throw error;

@@ -2,6 +2,7 @@
 import { proa, ProaError } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/text/key_text.ts";
 import { optionWords, prefixFlags } from "../../lib/text/shell_quote.ts";
+import { keyText } from "../../wire/mod.ts";
 import type { CallOptions, MessageOptions } from "../calls.ts";
 import type { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
@@ -9,6 +10,7 @@ import { differences } from "../keys/differences.ts";
 import { type Difference, isFirstRecord, revert, revertAtomically, type RevertObstacle } from "../keys/revert.ts";
 import { readerOf, revertStoreOf } from "../keys/revert_store.ts";
 import { type WholeStateClient, wholeStateText } from "../keys/whole_state.ts";
+import { withHotfix } from "../last_write.ts";
 import { NotAppliedError, outcomeError, UnknownOutcomeError } from "../outcomes.ts";
 import { SentWrites } from "../sent_writes.ts";
 
@@ -34,18 +36,25 @@ export interface AppliedRevision {
   readonly pin: HistoryPin;
   /** The revision is a kept deployment, and an atomic undo rejects unless that deployment is in effect. */
   readonly onlyInEffect?: boolean;
+  /** An atomic undo skips the keys that have a later hotfix, instead of rejecting. */
+  readonly keepsHotfixes?: boolean;
 }
 
 /** Returns the keys that it has skipped, and the number of revisions that it has taken. */
 export async function undoRevision(
   client: UndoClient,
-  { prefix, revision, pin, onlyInEffect = false }: AppliedRevision,
+  { prefix, revision, pin, onlyInEffect = false, keepsHotfixes = false }: AppliedRevision,
   options: UndoOptions,
 ): Promise<{ readonly skipped: readonly Uint8Array[]; readonly revisions: number }> {
   client.checkOptions("undo", options);
   const limits = pin.add({ timeoutMs: options.timeoutMs, signal: options.signal });
   const span = { from: revision - 1, until: revision };
-  const changes = withOneWrite(differences(readerOf(client, limits), { prefix }, span, { leases: true }));
+  const skipped: Uint8Array[] = [];
+  async function* remaining(): AsyncGenerator<Difference, void, void> {
+    const left = new Set(skipped.map((key) => keyText(key)));
+    for await (const change of differences(readerOf(client, limits), { prefix }, span, { leases: true }))
+      if (!left.has(keyText(change.key))) yield change;
+  }
   const annotation = {
     message: options.message,
     deployedRevision: options.asDeployment === true ? span.from : undefined,
@@ -54,12 +63,17 @@ export async function undoRevision(
   };
   const sent = new SentWrites();
   const store = revertStoreOf(client, limits, annotation, sent);
-  const atomic = options.atomic !== false ? await revertAtomically(store, changes) : null;
-  if (atomic?.ok === false) throw await obstacleError(client, atomic.obstacles, { prefix, ...span }, limits);
-  const skipped: Uint8Array[] = [];
+  let atomic = options.atomic !== false ? await revertAtomically(store, withOneWrite(remaining())) : null;
+  while (atomic?.ok === false) {
+    const { obstacles } = atomic;
+    if (!keepsHotfixes || !(await canStay(client, obstacles, remaining(), limits)))
+      throw await obstacleError(client, obstacles, { prefix, ...span }, limits);
+    for (const { key } of obstacles) skipped.push(key);
+    atomic = await revertAtomically(store, withOneWrite(remaining()));
+  }
   const revisions = new Set<number>();
   try {
-    for await (const { key, outcome, write } of atomic?.results ?? revert(store, changes)) {
+    for await (const { key, outcome, write } of atomic?.results ?? revert(store, withOneWrite(remaining()))) {
       if (write !== undefined) revisions.add(write.revision);
       else if (outcome !== "unchanged") skipped.push(key);
     }
@@ -67,6 +81,29 @@ export async function undoRevision(
     throw sent.mayHaveEffect ? partialUndoError(error, options) : error;
   }
   return { skipped, revisions: revisions.size };
+}
+
+/** Whether all obstacles are hotfixes that could also have been written after the undo: no key gets keys below it. */
+async function canStay(
+  client: UndoClient,
+  obstacles: readonly RevertObstacle[],
+  changes: AsyncIterable<Difference>,
+  limits: CallOptions,
+): Promise<boolean> {
+  const conflicts = obstacles.filter(({ outcome }) => outcome === "conflict");
+  const hotfixes = await withHotfix(client, conflicts, limits);
+  if (hotfixes.length < obstacles.length) return false;
+  const names = new Set(hotfixes.flatMap(({ item, write }) => (write.isDelete ? [] : keyText(item.key))));
+  const folders = new Set([...names].flatMap(foldersOf));
+  for await (const { key, before } of changes) {
+    const name = keyText(key);
+    if (before !== null && (folders.has(name) || foldersOf(name).some((folder) => names.has(folder)))) return false;
+  }
+  return true;
+}
+
+function foldersOf(name: string): readonly string[] {
+  return [...name.matchAll(/\//g)].map(({ index }) => name.slice(0, index));
 }
 
 /** A revert removes first records only together with a write. If the apply has changed nothing else, one of them is that write. */

@@ -39,8 +39,9 @@ export function listDeployments(prefixes: readonly DeployedPrefix[]): readonly L
 
 /** The fields of a deployment in the HTTP API and the CLI. */
 export function deploymentJson(deployment: ListedDeployment) {
-  const { prefix, number, status } = deployment;
-  return { ...jsonBytes("prefix", prefix), number, status, ...recordJson(deployment) };
+  const { prefix, number, status, check } = deployment;
+  const failure = check === "failed" && { check_failed: true };
+  return { ...jsonBytes("prefix", prefix), number, status, ...failure, ...recordJson(deployment) };
 }
 
 /** The fields that a deployment and a rollback have in common. */
