@@ -56,8 +56,8 @@ export const configurationMutants: readonly Mutant[] = [
   }),
   stored("past: the state before the oldest deployment is dropped", {
     file: journal,
-    find: "(numbered.at(-count)?.revision ?? 0) - 1",
-    replace: "(numbered.at(-count)?.revision ?? 0)",
+    find: "(reached.at(-count)?.revision ?? 0) - 1",
+    replace: "(reached.at(-count)?.revision ?? 0)",
   }),
   stored("past: a merged edit hides the state before a deployment", {
     file: journal,

@@ -233,14 +233,21 @@ test("after an undo, the hotfixes are those from before the apply, with their ow
     expect((await hotfixesOf(client, old)).map(({ key }) => key)).toEqual(["pool", "size", "workers"]);
   }));
 
-test("deployments that were undone are evicted first", () =>
+test("the newest deployments are kept, and undone ones evict none that going back reaches", () =>
   withSingleNode(async ({ client }) => {
     await client.admin.changeSettings({ history_deployments: 3 });
     for (const v of ["older", "good"]) await client.apply("app/", { v });
     for (let round = 0; round < 5; round++) await fail(client, { v: "bad" });
     await client.apply("app/", { v: "slow" });
     await client.admin.compact();
-    expect(await statuses(client)).toEqual(["8 current", "2 superseded", "1 superseded"]);
+    expect(await statuses(client)).toEqual([
+      "8 current",
+      "7 rolled_back",
+      "6 rolled_back",
+      "2 superseded",
+      "1 superseded",
+    ]);
+    expect((await client.rollback("app/", { deployment: 6, dryRun: true })).changed).toEqual(["v"]);
     for (const v of ["good", "older"]) {
       await client.rollback("app/");
       expect(await documentOf(client)).toEqual({ v });

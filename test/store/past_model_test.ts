@@ -56,23 +56,23 @@ class Model {
       const edits = journal.steps.filter(({ number, isMerged }) => number === 0 && !isMerged);
       if (edits.length > editLimits.revisionsMax) edits[0].isMerged = true;
     }
-    if (isNumbered) this.limit(this.keptMax);
+    if (isNumbered) this.limit(this.keptMax, [own]);
   }
 
-  limit(count) {
+  limit(count, journals = this.journals.values()) {
     this.keptMax = count;
     if (count === 0) this.journals.clear();
-    for (const journal of this.journals.values()) {
-      let numbered = journal.steps.filter(({ number }) => number > 0);
+    for (const journal of journals) {
+      const numbered = journal.steps.filter(({ number }) => number > 0);
       const records = [...numbered, ...(journal.rollbacks ?? [])].sort((a, b) => b.revision - a.revision);
       const before = (revision) =>
         numbered.find(({ number }) => number === records.find((one) => one.revision < revision)?.number);
       const skipped = new Set(numbered);
       for (let one = before(Infinity); one !== undefined; one = before(one.revision)) skipped.delete(one);
-      for (const step of [...skipped].slice(0, Math.max(0, numbered.length - count)))
-        Object.assign(step, { number: 0, isMerged: true });
-      numbered = numbered.filter(({ number }) => number > 0);
-      if (numbered.length > count) this.raise(journal, numbered.at(-count).revision - 1);
+      for (const step of numbered.slice(0, -count))
+        if (skipped.has(step)) Object.assign(step, { number: 0, isMerged: true });
+      const reached = numbered.filter((step) => !skipped.has(step));
+      if (reached.length > count) this.raise(journal, reached.at(-count).revision - 1);
     }
   }
 

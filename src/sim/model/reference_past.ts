@@ -129,19 +129,16 @@ export function missesSubject(pasts: readonly Past[], record: DeploymentRecord |
   );
 }
 
-/** Keeps `count` deployments of each prefix. Those that going back skips go first, and then the oldest. */
+/** Keeps the newest `count` deployments of each prefix, and the newest `count` that going back reaches. */
 export function evicted(pasts: readonly Past[], count: number): readonly Past[] {
   if (pasts.every((past) => count > 0 && numbered(past).length <= count)) return pasts;
   return pasts.flatMap((whole) => {
     if (count === 0) return [];
     const reached = reachedFrom(whole, Infinity);
-    const skipped = numbered(whole).filter((one) => !reached.includes(one));
-    const past = skipped
-      .toReversed()
-      .slice(0, Math.max(0, numbered(whole).length - count))
-      .reduce(without, whole);
-    const kept = numbered(past);
-    return kept.length <= count ? past : withFloor(past, (kept[count - 1]?.revision ?? 0) - 1);
+    const past = numbered(whole)
+      .filter((one, at) => at >= count && !reached.includes(one))
+      .reduceRight(without, whole);
+    return reached.length <= count ? past : withFloor(past, (reached[count - 1]?.revision ?? 0) - 1);
   });
 }
 

@@ -316,7 +316,11 @@ export class ReferenceStore {
     this.typeChanges = withTypes(this.typeChanges, types, revision);
     if (deployment === undefined || settings.history_deployments === 0) return;
     const origin = { revision, author, message: annotation?.message ?? "" };
-    this.pasts = evicted(withDeployment(this.pasts, deployment, origin), settings.history_deployments);
+    this.pasts = withDeployment(this.pasts, deployment, origin).flatMap((past) =>
+      past.prefix === deployment.prefix && deployment.restores === 0
+        ? evicted([past], settings.history_deployments)
+        : past,
+    );
   }
 
   /** The newest revision is an edit of each prefix that it has changed, unless it is a deployment of that prefix. */

@@ -217,9 +217,10 @@ export class Journal {
     return { merged: oldest.written, following: isBeforeDropped ? null : next?.revision === to ? next.written : [] };
   }
 
-  /** While more than `count` deployments are left, drops the oldest that going back skips. Returns whether it has dropped any. */
+  /** Drops the deployments that going back skips, unless they are among the newest `count`. Returns whether it has dropped any. */
   dropSkipped(count: number): boolean {
-    const dropped = this.skipped().slice(0, Math.max(0, this.numbered.length - count));
+    const oldestRecent = this.numbered.at(-count)?.revision ?? 0;
+    const dropped = this.skipped().filter(({ revision }) => revision < oldestRecent);
     for (const deployment of dropped) {
       const { revision } = deployment;
       this.deployments = this.deployments.filter((one) => one !== deployment);
@@ -239,10 +240,11 @@ export class Journal {
     return dropped.length > 0;
   }
 
-  /** The floor at which `count` deployments are left. */
+  /** The floor at which going back reaches `count` deployments, including the one in effect. */
   floorFor(count: number): number {
-    const { numbered } = this;
-    return numbered.length > count ? (numbered.at(-count)?.revision ?? 0) - 1 : this.floor;
+    const skipped = new Set(this.skipped());
+    const reached = this.numbered.filter((one) => !skipped.has(one));
+    return reached.length > count ? (reached.at(-count)?.revision ?? 0) - 1 : this.floor;
   }
 
   /** The revision of the newest deployment or rollback up to `revision`, even if it was erased. */

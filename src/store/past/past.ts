@@ -189,7 +189,7 @@ export class Past {
       last?.after === before ? this.skips.with(-1, { before: last.before, after }) : [...this.skips, { before, after }];
   }
 
-  /** Keeps at most `count` deployments of each prefix. With 0, it forgets the prefixes too. */
+  /** Evicts the deployments of each prefix. With 0, it forgets the prefixes too. */
   *limit(count: number, budget: WorkBudget): SlicedWork {
     const { all } = this.prefixes;
     if (count === 0) yield* this.remove(new Set(all), budget);
@@ -391,7 +391,7 @@ export class Past {
     this.prune(key, 0);
   }
 
-  /** Keeps `count` deployments. Those that going back skips go first, so failed checks do not evict the good deployments. */
+  /** Keeps the newest `count` deployments, and the newest `count` that going back reaches, so failed checks evict no good one. */
   private *evict(journal: Journal, count: number, budget: WorkBudget): SlicedWork {
     this.generation++;
     if (journal.dropSkipped(count)) {
