@@ -64,3 +64,26 @@ test("a mistyped user, role, permission or space fails", () =>
       if ((await run(line)).status === 0) accepted.push(line);
     expect(accepted).toEqual([]);
   }));
+
+test("a grant takes no access away without --replace", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const run = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
+    await run("proa role add app");
+    await run("proa space create other");
+    for (const [words, isAccepted, access] of [
+      ["read a/ --prefix", true, "read"],
+      ["read a/ --prefix", true, "read"],
+      ["write a/ --prefix", false, "read"],
+      ["write a/ a0", false, "read"],
+      ["write a/ --prefix --space other", true, "read"],
+      ["write a/b", true, "read"],
+      ["readwrite a/ --prefix", true, "readwrite"],
+      ["read a/ --prefix", false, "readwrite"],
+      ["write a/ --prefix --replace", true, "write"],
+    ] as const) {
+      const said = await run(`proa role grant app ${words}`);
+      expect(said, words).toMatch(isAccepted ? /^ok/ : /would replace.*--replace.*exit 6$/s);
+      const { rights } = JSON.parse(await run("proa role show app --json"));
+      expect(rights, words).toContainEqual({ space: "default", access, prefix: "a/" });
+    }
+  }));

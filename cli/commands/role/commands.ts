@@ -1,7 +1,7 @@
 /** `proa role`: roles and their permissions. */
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { allowEmptyPrefix, allowUnseparatedPrefix } from "../../input/prefix_checks.ts";
-import { command, option, optional, required, yesFlag } from "../../parser/command.ts";
+import { command, flag, option, optional, required, yesFlag } from "../../parser/command.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, text } from "../../parser/values.ts";
 
@@ -29,10 +29,16 @@ const grant = command({
   inSpace: true,
   summary: "Grant a role permission on keys or a lock",
   description:
-    "Replaces the role's permission on exactly these keys, if it has one. A user has the permissions of all of its " +
+    "A role has one permission on the same keys, so a grant that would take access away exits with 6. " +
+    "A user has the permissions of all of its " +
     "roles. With --lock, ACCESS defaults to readwrite, which a holder needs; read lets a user list or observe the lock.",
   args: { name, access: optional(choice("read", "write", "readwrite"), "read, write or readwrite"), key, end },
-  options: { ...keyOptions, allowEmptyPrefix, allowUnseparatedPrefix },
+  options: {
+    ...keyOptions,
+    replace: flag("replace the role's permission on these keys, even by less access"),
+    allowEmptyPrefix,
+    allowUnseparatedPrefix,
+  },
   examples: [
     { command: "proa role grant app readwrite app/ --prefix", description: "all keys that begin with app/" },
     { command: "proa role grant app read motd", description: "one key" },

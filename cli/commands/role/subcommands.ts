@@ -7,6 +7,7 @@ import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { meantPrefix } from "../kv/hints.ts";
+import { rejectLostAccess } from "./lost_access.ts";
 import { permissionCells } from "./permission_text.ts";
 import { lockKeyPrefix } from "../../../src/client/leases/lock.ts";
 import { periodKey } from "../../../src/client/once_per.ts";
@@ -30,7 +31,10 @@ export async function add({ name }: RequestOf<"role add">, context: Context): Pr
   context.output.confirmation(role, `ok role ${escapeName(name)}`);
 }
 
-export async function grant({ access: given, ...keys }: RequestOf<"role grant">, context: Context): Promise<void> {
+export async function grant(
+  { access: given, replace, ...keys }: RequestOf<"role grant">,
+  context: Context,
+): Promise<void> {
   const access = given ?? (keys.lock === undefined ? undefined : "readwrite");
   if (access === undefined)
     throw usageError("role grant", "the access is missing", "specify read, write or readwrite, or --lock NAME");
@@ -40,12 +44,19 @@ export async function grant({ access: given, ...keys }: RequestOf<"role grant">,
     throw usageError("role grant", "the start of the range is empty", "add --allow-empty-prefix if that is intended");
   if (keys.lease === undefined) {
     const ranges = [rangeOf("grant", keys), ...(keys.lock === undefined ? [] : [{ key: periodKey(keys.lock) }])];
-    await change(keys, { grant: ranges.map((range) => ({ access, ...spaceOf(context), ...range })) }, context);
+    const grants = ranges.map((range) => ({ access, ...spaceOf(context), ...range }));
+    if (access !== "readwrite" && !replace) {
+      const role = await adminOf(context)
+        .role(keys.name)
+        .catch(failAs(`change the role ${escapeName(keys.name)}`));
+      rejectLostAccess(role, grants);
+    }
+    await change(keys, { grant: grants }, context);
     return noteMeantPrefix(keys, access, context);
   }
   // The administrator has not seen these keys, so the role must not lose the access that it has to one of them.
   const grants = (await leaseKeys(keys.name, keys.lease, context)).map(({ key, granted = access }) => ({
-    access: granted === access ? access : "readwrite",
+    access: granted === access || replace ? access : "readwrite",
     ...spaceOf(context),
     ...key,
   }));
