@@ -97,12 +97,13 @@ test("an export names the key that JSON cannot hold", () =>
     expect(await proa("proa kv export --prefix app/ --format yaml")).toBe("---\nlimits: [1, .inf]\n");
   }));
 
-test("an export as .env names nested keys as proa run does, unless a name is taken or reserved", () =>
+test("an export as .env names keys as proa run does, unless a name is taken or reserved", () =>
   withScene(async ({ client, proa }) => {
     const env = () => proa("proa kv export --prefix app/ --format env -q");
-    for (const [name, value] of Object.entries({ "db/": "", "db/host": "a", port: "80" }))
+    for (const [name, value] of Object.entries({ "db/": "", "db/host": "a", "http.port": "80" }))
       await client.put(`app/${name}`, value);
-    expect(await env()).toBe("DB_HOST=a\nport=80\n");
+    expect(await env()).toBe("DB_HOST=a\nHTTP_PORT=80\n");
+    expect(await proa("proa kv export --prefix app/ --format env --keep-case -q")).toBe("db_host=a\nhttp_port=80\n");
     for (const [name, problem] of [
       ["DB_HOST", "app/DB_HOST also gives DB_HOST"],
       ["ld/preload", "LD_PRELOAD is reserved"],
