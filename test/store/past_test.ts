@@ -242,6 +242,27 @@ test("an erasure drops the past and the types of deleted keys up to its revision
   expect(deploymentsOf(store)[0].deployments.map(({ number }) => number)).toEqual([3]);
 });
 
+test("the writes of many prefixes share one limit, which spares a quiet prefix and survives an image", () => {
+  const store = new Store();
+  const value = "v".repeat(2 ** 20);
+  const prefixes = times(6, (at) => `busy${at}/`);
+  for (const prefix of ["quiet/", ...prefixes]) apply(store, deploy(prefix, [put(`${prefix}a`, "deployed")]));
+  apply(store, put("quiet/a", "hotfix"), put("quiet/a", "second"));
+  const hotfix = store.revision - 1;
+  const overwrite = (one) => prefixes.forEach((prefix) => apply(one, put(`${prefix}a`, value)));
+  times(15, () => overwrite(store));
+  compactAll(store);
+  const copy = reopened(store, 2 ** 20);
+  for (const one of [store, copy]) overwrite(one);
+  expect(copy.stateHash()).toBe(store.stateHash());
+  expect(store.keptBytes).toBeWithin(editLimits.totalBytesMax - 2 ** 23, editLimits.totalBytesMax);
+  expect([valueAt(store, "quiet/a", hotfix), valueAt(store, "busy0/a", hotfix)]).toEqual(["hotfix", "deployed"]);
+  apply(store, { kind: "erase", revision: 2 ** 50 });
+  const before = store.keptBytes;
+  overwrite(store);
+  expect(store.keptBytes - before).toBeGreaterThan(prefixes.length * value.length);
+});
+
 test("a rescue gives up the past that needs a corrupt value, and deletes no intact key", () => {
   const first = new DiskStore();
   const values = ["a", "b", "c"].map((letter) => letter.repeat(100));

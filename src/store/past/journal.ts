@@ -1,4 +1,5 @@
 /** What one deployed prefix keeps: its deployments, its other writes, and its readable revisions. It holds no value. */
+import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/bytes/checksum.ts";
 import { compareBytes, isPrefixOf, prefixEnd } from "../../lib/bytes/key_order.ts";
 import { simulation } from "../../lib/simulation.ts";
@@ -10,7 +11,13 @@ import type { KeptVersion } from "./kept_versions.ts";
  * The newest edits of a prefix stay readable, up to these limits. A change counts as its key and the value that it replaces.
  * The least charge bounds the versions that a single put can drop. The limits are the same on every node.
  */
-export const editLimits = { revisionsMax: 1000, bytesMax: 16 * 1024 * 1024, changeBytesMin: 1024 } as const;
+export const editLimits = {
+  revisionsMax: 1000,
+  bytesMax: 16 * 1024 * 1024,
+  /** Of all prefixes together. */
+  totalBytesMax: 64 * 1024 * 1024,
+  changeBytesMin: 1024,
+} as const;
 /** Rollbacks evict no deployment, so their records need their own limit. */
 const rollbacksMax = 100;
 /** A prefix can be deleted and deployed again without end. Beyond this many spans of ownership, the oldest two are joined. */
@@ -71,7 +78,7 @@ export class Journal {
    */
   private gaps: readonly Span[] = [];
   private readonly edits: EditWithVersions[] = [];
-  private editBytes = 0;
+  editBytes = 0;
   private readonly editsHash = new StateHash();
   /** Every edit changes the hash, but few change the deployments. */
   private hashed = { deployments: this.deployments, hash: hashOfNumbers([]) };
@@ -197,17 +204,20 @@ export class Journal {
     this.editsHash.add(hashOfEdit(edit));
   }
 
+  get hasExcessEdits(): boolean {
+    const countMax = Math.min(editLimits.revisionsMax, simulation.keptEditsMax);
+    return this.edits.length > countMax || this.editBytes > editLimits.bytesMax;
+  }
+
   /**
-   * Merges the oldest edit, if the edits exceed their limits. Returns the versions that it has written and those that the
+   * Merges the oldest edit. Returns the versions that it has written and those that the
    * following edit has written: the first, and the predecessors of the second, may no longer be needed. The second
    * is null if a dropped deployment follows, whose versions are unknown.
    */
-  mergeExcess(): { readonly merged: readonly KeptVersion[]; readonly following: readonly KeptVersion[] | null } | null {
+  mergeOldestEdit(): { readonly merged: readonly KeptVersion[]; readonly following: readonly KeptVersion[] | null } {
     const { edits, gaps } = this;
     const [oldest, next] = edits;
-    if (oldest === undefined) return null;
-    const countMax = Math.min(editLimits.revisionsMax, simulation.keptEditsMax);
-    if (edits.length <= countMax && this.editBytes <= editLimits.bytesMax) return null;
+    assert(oldest !== undefined, "a journal without edits was merged");
     this.dropOldestEdit(oldest);
     const deployment = this.deployments.find(({ revision, isRollback }) => revision > oldest.revision && !isRollback);
     // The state before a deployment stays, so that the deployment can be undone.

@@ -4,6 +4,7 @@
  *
  *     Journal        one deployed prefix: its deployments, its other writes, and the revisions that stay readable
  *     Prefixes       finds the journals that cover a key
+ *     EditSizes      finds the journal that must merge a write when all journals together keep too many
  *     KeptVersions   the versions that any journal needs. They share their rows with the history until that drops them
  *     Past           records each revision, and drops what no journal needs any more
  *

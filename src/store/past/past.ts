@@ -18,6 +18,7 @@ import type { RevisionTimes } from "../revision_times.ts";
 import { type RecordHash, StateHash } from "../state_hash.ts";
 import type { Views } from "../views/mod.ts";
 import { type SlicedWork, WorkBudget } from "../work.ts";
+import { EditSizes } from "./edit_sizes.ts";
 import { editLimits, Journal, type JournalState } from "./journal.ts";
 import { type KeptVersion, KeptVersions, unlisted } from "./kept_versions.ts";
 import { Prefixes } from "./prefixes.ts";
@@ -50,6 +51,7 @@ export class Past {
   /** The revisions that were skipped while a journal existed. Replaced, never changed. */
   skips: readonly RevisionGap[] = [];
   private readonly prefixes = new Prefixes();
+  private readonly editSizes = new EditSizes();
   /** What each journal has added to the sums. The journals that have changed since then are in {@link changed}. */
   private readonly measures = new Map<Journal, { readonly hash: RecordHash; readonly bytes: number }>();
   private readonly changed = new Set<Journal>();
@@ -176,8 +178,11 @@ export class Past {
     for (const [journal, edit] of edits) {
       journal.addEdit({ revision, second, ...edit });
       this.changed.add(journal);
-      yield* this.mergeExcess(journal, budget);
+      this.editSizes.update(journal);
+      while (journal.hasExcessEdits) yield* this.mergeOldestEdit(journal, budget);
     }
+    for (let journal = this.editSizes.excessive; journal !== null; journal = this.editSizes.excessive)
+      yield* this.mergeOldestEdit(journal, budget);
     if (numbered !== null && deployment !== null) yield* this.evict(numbered, deployment.keptMax, budget);
   }
 
@@ -241,6 +246,7 @@ export class Past {
     });
     this.prefixes.add(journal);
     this.changed.add(journal);
+    this.editSizes.update(journal);
     return true;
   }
 
@@ -312,21 +318,21 @@ export class Past {
     return version;
   }
 
-  private *mergeExcess(journal: Journal, budget: WorkBudget): SlicedWork {
+  private *mergeOldestEdit(journal: Journal, budget: WorkBudget): SlicedWork {
     const { kept } = this;
-    for (let step = journal.mergeExcess(); step !== null; step = journal.mergeExcess()) {
-      mark("past: edit merged");
-      this.generation++;
-      this.changed.add(journal); // it may have been measured between two slices
-      for (const { key, revision } of step.merged) {
-        this.prune(key, kept.positionAt(key, revision));
-        if (budget.spendAndCheck(recordCost)) yield;
-      }
-      if (step.following === null) yield* this.sweep(journal.range, budget);
-      for (const { key, revision } of step.following ?? []) {
-        this.prune(key, kept.positionAt(key, revision - 1));
-        if (budget.spendAndCheck(recordCost)) yield;
-      }
+    const step = journal.mergeOldestEdit();
+    this.editSizes.update(journal);
+    mark("past: edit merged");
+    this.generation++;
+    this.changed.add(journal); // it may have been measured between two slices
+    for (const { key, revision } of step.merged) {
+      this.prune(key, kept.positionAt(key, revision));
+      if (budget.spendAndCheck(recordCost)) yield;
+    }
+    if (step.following === null) yield* this.sweep(journal.range, budget);
+    for (const { key, revision } of step.following ?? []) {
+      this.prune(key, kept.positionAt(key, revision - 1));
+      if (budget.spendAndCheck(recordCost)) yield;
     }
   }
 
@@ -409,6 +415,7 @@ export class Past {
     this.changed.add(journal);
     journal.raiseFloor(floor);
     yield* this.sweep(journal.range, budget);
+    this.editSizes.update(journal);
   }
 
   private *remove(journals: ReadonlySet<Journal>, budget: WorkBudget): SlicedWork {
@@ -418,6 +425,7 @@ export class Past {
     for (const journal of journals) {
       this.unmeasure(journal);
       this.changed.delete(journal);
+      this.editSizes.remove(journal);
     }
     if (this.isEmpty) this.skips = [];
     for (const { range } of this.isEmpty ? [{ range: everything }] : journals) yield* this.sweep(range, budget);
