@@ -188,6 +188,27 @@ test("below level 10 an apply records nothing, and its first repeat at that leve
     expect(await revisionsOf(client)).toEqual({ a: revision + 3, b: revision });
   }));
 
+test("an apply rejects if the types of the stored keys do not fit, unless the cluster records none", () =>
+  inVirtualTime({ nodes: 1, level: 9 }, async (scene) => {
+    const { client } = scene;
+    const names = Array.from({ length: 1200 }, (_, at) => `${at}`.padEnd(8000, "k"));
+    await Promise.all(names.map((name) => client.put(`app/${name}`, "1")));
+    const values = Object.fromEntries(names.map((name) => [name, 1]));
+    const { revision } = await client.apply("app/", { ...values, a: 1 });
+    await upgrade(scene);
+    await client.admin.raiseLevel();
+    for (const dryRun of [true, false])
+      expect((await rejection(client.apply("app/", { ...values, a: 2 }, { dryRun }))).code).toBe("TOO_LARGE");
+    expect(await client.revision()).toBe(revision);
+  }));
+
+test("an apply rejects a sparse array by its length", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    const lists = Array.from({ length: 1000 }, () => Object.assign([], { length: 1e6 }));
+    for (const list of [Object.assign([], { length: 1e8 }), lists])
+      expect((await rejection(client.apply("app/", { list }))).message).toContain("expands to more than");
+  }));
+
 test("a node that has not applied the new level yet does not make an apply drop its types", () =>
   inVirtualTime({ level: 9 }, async (scene) => {
     const { client, cluster, world } = scene;

@@ -7,18 +7,18 @@
  * A request id stands for the whole apply. Each attempt uses the next id of a sequence that follows from the first, so a
  * repeated apply meets the stored result of each earlier attempt, whatever its own plan is.
  */
-import { ByteWriter } from "../../lib/bytes/byte_writer.ts";
+import { ByteWriter, written as encoded } from "../../lib/bytes/byte_writer.ts";
 import { crc32 } from "../../lib/bytes/checksum.ts";
-import { nullIfFailed, ProaError } from "../../lib/errors.ts";
+import { nullIfFailed, proa, ProaError } from "../../lib/errors.ts";
 import { compareBytes, prefixEnd } from "../../lib/bytes/key_order.ts";
 import { displayKey } from "../../lib/text/key_text.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/async/sleep.ts";
-import { fingerprintOf, keyText, type RequestId, type StoredDeployment } from "../../wire/mod.ts";
+import { fingerprintOf, keyText, type RequestId, type StoredDeployment, writeTypeChanges } from "../../wire/mod.ts";
 import { asDeployment, runAnnotated } from "../annotations.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
-import { txnOperation } from "../keys/txn.ts";
+import { txnOperation, withRecords } from "../keys/txn.ts";
 import { keepsDeployments, readDeployments } from "../keys/types.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { followingId } from "../repeats.ts";
@@ -68,6 +68,8 @@ export interface ApplyRequest extends WantedKeys {
   readonly findHotfixes?: ((plan: Plan) => Promise<readonly Conflict<Uint8Array>[]>) | undefined;
   /** Accepts a plan that deletes most keys. */
   readonly allowShrink?: boolean | undefined;
+  /** Rejects with TOO_LARGE instead of leaving the types of some keys to a later apply. */
+  readonly needsAllTypes?: boolean | undefined;
   /** A check of the caller, which precedes the other checks. */
   readonly refusalOf?: ((plan: Plan) => Refusal | null) | undefined;
 }
@@ -183,9 +185,7 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
       const reduced = (error: ProaError): Prepared | null => {
         if (error.code === "FORBIDDEN")
           return scope === "all" && request.restores === undefined ? preparedFor("required") : null;
-        // Compatibility (0.7.0): its nodes do not know the operations, and a cluster with such a node is below their level.
-        const isBelowLevel = error.code === "UPGRADE_NEEDED" || error.code === "INVALID_REQUEST";
-        return isBelowLevel && scope !== "none" && !plan.isRecorded && state.current === null
+        return isBelowLevel(error) && scope !== "none" && !plan.isRecorded && state.current === null
           ? preparedFor("none")
           : null;
       };
@@ -195,11 +195,41 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
         (plan.changes.length === 0 && new Set(additions.carriers).isDisjointFrom(new Set(undeployed)));
       return { kind: "write", isMarked, reduced, ...reviewed };
     };
-    return preparedFor("all");
+    const prepared = preparedFor("all");
+    const untypedCount = "plan" in prepared && request.needsAllTypes === true ? (prepared.unrecordedCount ?? 0) : 0;
+    if (untypedCount > 0 && (await recordsTypes(store, options))) throw untypedError(untypedCount);
+    return prepared;
   } catch (error) {
     if (error instanceof ProaError && ["TOO_LARGE", "COMPACTED"].includes(error.code)) return { kind: "failed", error };
     throw error;
   }
+}
+
+/** Compatibility (0.7.0): a cluster below the level of types rejects even an empty list, which changes nothing. */
+async function recordsTypes(store: OperationRunner, options: CallOptions): Promise<boolean> {
+  try {
+    await store.run(txnOperation({ then: [], [withRecords]: encoded(writeTypeChanges, []) }), options);
+    return true;
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    return !isBelowLevel(error);
+  }
+}
+
+/** Compatibility (0.7.0): its nodes do not know the records, and a cluster with such a node is below their level. */
+function isBelowLevel({ code }: ProaError): boolean {
+  return code === "UPGRADE_NEEDED" || code === "INVALID_REQUEST";
+}
+
+function untypedError(count: number): NotAppliedError {
+  const problem = `the types of ${count} stored keys or nulls do not fit`;
+  return new NotAppliedError("TOO_LARGE", `Cannot apply in one revision: ${problem}`, {
+    hint: [
+      "nothing was changed; use smaller prefixes, or first record the types by repeating ",
+      proa`kv apply`,
+      " with the same values",
+    ],
+  });
 }
 
 interface PrefixState {
