@@ -142,7 +142,9 @@ const apply = command({
   options: {
     file: repeatable("path", pathText, "the same as the arguments; may be repeated", { short: "f" }),
     prefix: prefixOption("the keys to replace; it is prepended to every name of the input"),
-    dryRun: flag("show the plan and its revision, and fail as the apply would, without writing"),
+    dryRun: flag(
+      "show the plan and its revision, without writing; fails as the apply would, but checks no quota, alarm or write permission",
+    ),
     values: flag("show the old and the new values, also in errors; they may be secrets"),
     exitCode: flag("with --dry-run: exit with 7 if the keys differ from the input"),
     ifRev: option(

@@ -36,7 +36,7 @@ export interface Deployment {
 export interface RollbackOptions extends CallOptions, MessageOptions {
   /** The number of the deployment to restore. Default: the deployment that the one in effect has replaced. */
   readonly deployment?: number | undefined;
-  /** Returns the differences, and writes nothing. Fails as the rollback would. */
+  /** Returns the differences, and writes nothing. Fails as the rollback would, but checks no quota, alarm or write permission. */
   readonly dryRun?: boolean | undefined;
   /** False overwrites the keys that differ from the deployment in effect, instead of rejecting with the reason `hotfix`. */
   readonly failOnHotfix?: boolean | undefined;
