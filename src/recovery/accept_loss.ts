@@ -28,7 +28,7 @@ import { requireClock } from "./fencing.ts";
 import { identityForRepair } from "./local_repair.ts";
 import { type LossPlan, planLoss } from "./loss_plan.ts";
 import type { OtherReplica } from "./repair_plan.ts";
-import { examineWaits, type Wait, type Waits } from "./waiting_logs.ts";
+import { examineWaits, fileError, type Wait, type Waits } from "./waiting_logs.ts";
 
 /** The entries after `last_index` may be lost. Field names are a contract. */
 export interface PossibleLoss {
@@ -98,7 +98,7 @@ export async function acceptLoss(request: LossRequest): Promise<AcceptedLoss> {
   if (expected.waits.some(({ own, isOutgrown }) => own.group === 0 && isOutgrown)) throw outgrownError(location);
   const surveys: Surveys = expected.waits.length === 0 ? new Map() : await surveySpaces(request, expected);
   const { plans, report } = decide(location, expected, surveys);
-  const isBlocked = expected.hasNewerSnapshots || existsSync(dataPath(directory, "repair.incomplete"));
+  const isBlocked = expected.hasNewerFiles || existsSync(dataPath(directory, "repair.incomplete"));
   if (!isBlocked && plans.every(({ kind }) => kind !== "accepted")) return { ...report, old_data: null };
   await request.stopNode(report);
   return whileHolding(lockDirectory(request), () => {
@@ -258,7 +258,7 @@ function rewrite(request: LossRequest, identity: Identity, found: Waits, { plans
   closingAfter(new ReplicaRepair(request, identity, storeOrReplicaRules), (repair) => {
     for (const group of found.groups) {
       const kept = repair.keep(group);
-      if (kept instanceof Error) throw kept;
+      if (kept instanceof Error) throw fileError(directory, kept);
       repair.raiseTerm(group, Math.max(lastTermOf(kept.noted), terms.get(group) ?? 0));
     }
     for (const { own, term, floor } of plans) {

@@ -1,6 +1,6 @@
 /** Nodes that have lost acknowledged writes, on real files (rules P17 to P19). */
 import { expect, test } from "bun:test";
-import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AcceptedLoss } from "../../src/recovery/accept_loss.ts";
 import { readStartRecord } from "../../src/server/start_record.ts";
@@ -162,6 +162,29 @@ test("one accepted loss also covers a space that was lost as a whole, and leaves
     cluster.start(2);
     expect((await cluster.client("solo").put("k", "later")).revision).toBeGreaterThan(revision);
     await cluster.alarmsAre(2, []);
+  }));
+
+test("an accepted loss of the removal of a space leaves that space empty, and another missing snapshot is refused", () =>
+  withEmbedded({ nodes: 1 }, async (cluster) => {
+    for (const space of ["gone", "kept"]) {
+      await cluster.exits(0, `space create ${space}`);
+      for (const value of ["first", "old"]) await cluster.client(space).put("k", value);
+      await cluster.exits(0, `cluster compact --erase --space ${space} --yes`); // writes a snapshot
+    }
+    await cluster.restart(1);
+    await cluster.exits(0, "space rm gone --yes");
+    await until("the snapshot is deleted", () => readdirSync(join(cluster.data(1), "snapshots")).length === 1);
+    await loseEnd(cluster, 1, "lost");
+    expect((await rejection(cluster.embed(1))).hint).toContain("--accept-loss");
+    await cluster.host.ok("mv n1/snapshots/* .");
+    expect(await cluster.exits(9, "node repair --accept-loss --data n1 --yes")).toMatch(/missing\n.*backup save/);
+    await cluster.host.ok("mv *.snapshot n1/snapshots");
+    expect((await accept(cluster, 1)).accepted).toContainEqual(
+      expect.objectContaining({ space: "gone", last_index: 0 }),
+    );
+    await cluster.restart(1);
+    expect([await valueIn(cluster, "kept"), await valueIn(cluster, "gone")]).toEqual(["old", undefined]);
+    await cluster.exits(0, "space rm gone --yes");
   }));
 
 test("the copy of a running single node needs its loss accepted, and may reuse the id of a space in its notes", () =>

@@ -58,6 +58,10 @@ export interface LogVerdict extends LossVerdict {
   readonly ofDatabase: readonly Obstacle[];
   /** Problems of the files that the database refers to. */
   readonly ofFiles: readonly Obstacle[];
+  /** The groups whose files the node has deleted with their space, although the database has lost that removal. */
+  readonly discardedGroups: readonly GroupId[];
+  /** The problems in the files of all other groups. An accepted loss does not end these. */
+  readonly ofKeptFiles: readonly Obstacle[];
   readonly groups: ReadonlyMap<GroupId, VerifiedLog>;
   readonly soleVoterGroups: readonly GroupId[];
 }
@@ -112,7 +116,9 @@ export function checkStoredLog(
   // A write that takes a page from a corrupt list would stop the running node.
   if (ofDatabase.length === 0) read(() => log.checkFreePages());
   const files = new GroupFiles(log, checked, rules);
-  const ofFiles = [...groups.values()].flatMap((verified) => obstaclesIn(() => files.check(verified, id)));
+  const ofGroups = [...groups].flatMap(([group, verified]) =>
+    obstaclesIn(() => files.check(verified, id)).map((obstacle) => ({ group, obstacle })),
+  );
   const partners = new Map([...groups].map(([group, verified]) => [group, rules.partnerOf(verified, id)]));
   const isSoleVoter = (group: GroupId): boolean => partners.get(group) === id;
   const soleVoterGroups = [...groups.keys()].filter(isSoleVoter);
@@ -121,12 +127,18 @@ export function checkStoredLog(
     ofDatabase.length === 0 && groups.size > 0
       ? checkLosses(log, { id, owner: log.owner, logs: [...groups.values()], partnerInLog })
       : noLosses;
+  const dropped = new Set(verdict.noted.flatMap(({ group, note }) => (note?.mayLackLog === true ? group : [])));
+  const discardedGroups = ofGroups.flatMap(({ group, obstacle }) =>
+    dropped.has(group) && isDamage(obstacle) ? group : [],
+  );
+  const ofKeptFiles = ofGroups.flatMap(({ group, obstacle }) => (discardedGroups.includes(group) ? [] : obstacle));
   // Without the space `default` a node serves nothing, so a refusal tells the operator sooner than a wait. A start would also
   // delete a snapshot that its log does not know.
   const isRefused = (isSoleVoter(0) && verdict.newNotes.size > 0) || verdict.newerSnapshots.length > 0;
-  if (isRefused && ofFiles.length === 0)
-    ofFiles.push(lostEndError(directory, verdict, { id, spaces: spaceNamesOf(log, rules, soleVoterGroups) }));
-  return { ...verdict, ofDatabase, ofFiles, groups, soleVoterGroups };
+  let ofFiles = ofGroups.map(({ obstacle }) => obstacle);
+  if (isRefused && ofKeptFiles.length === 0)
+    ofFiles = [lostEndError(directory, verdict, { id, spaces: spaceNamesOf(log, rules, soleVoterGroups) })];
+  return { ...verdict, ofDatabase, ofFiles, discardedGroups, ofKeptFiles, groups, soleVoterGroups };
 }
 
 const noLosses: LossVerdict = { noted: [], losses: [], newerSnapshots: [], newNotes: new Map() };

@@ -52,6 +52,11 @@ export function missingLogs(notes: StoredNotes, stored: Iterable<GroupId>): read
   return missing.map((group) => withNotes(notes, group, emptyLog)).filter(({ note }) => note?.mayLackLog !== true);
 }
 
+/** `log` with only its notes. */
+export function withoutEntries(log: NotedGroup): NotedGroup {
+  return { ...log, ...emptyLog, hardState: log.hardState };
+}
+
 /** Call it, and sync the notes, before the logs of `groups` are discarded. A group that returns still gets a floor. */
 export function noteDiscarded(notes: AcknowledgementStore, groups: readonly GroupId[]): void {
   for (const group of groups) {
