@@ -23,10 +23,7 @@ export interface ErrorReport {
  * `hosts`, and one with a hint. Anything other than a `ProaError` or a local system error is a bug, and its stack is printed too.
  */
 export function errorReport(thrown: unknown, json: boolean, hosts: string | null = null): ErrorReport {
-  const error =
-    thrown instanceof ProaError
-      ? withExactPermission(thrown)
-      : (denoPermissionError(thrown) ?? fileSystemError(thrown) ?? internalError(thrown));
+  const error = expectedErrorOf(thrown) ?? internalError(thrown);
   if (json) return { text: jsonLine(error.toJSON()), exit: error.exit };
   // Only the leader refuses a change of members, so the endpoints would repeat its reason.
   const hasDetails = error.tried.length > 0 && error.code !== "MEMBERSHIP_REFUSED";
@@ -35,6 +32,12 @@ export function errorReport(thrown: unknown, json: boolean, hosts: string | null
   const stack = thrown !== error && error.code === "INTERNAL" ? stackOf(thrown) : "";
   const below = hosts === null ? "" : `${hosts}\n`;
   return { text: `proa: error: ${oneLine(error.message)}${tried}\n${below}${hint}${stack}`, exit: error.exit };
+}
+
+/** The error that is reported for `thrown`; null for a bug. */
+export function expectedErrorOf(thrown: unknown): ProaError | null {
+  if (thrown instanceof ProaError) return withExactPermission(thrown);
+  return denoPermissionError(thrown) ?? fileSystemError(thrown);
 }
 
 /** Whether `--quiet` leaves the outcome of the command to its exit status. */

@@ -37,6 +37,15 @@ test("a repair takes a space of two voters from the other voter, and never drops
     await until("a healthy cluster", async () => (await cluster.proa("cluster status --check")).status === 0);
   }));
 
+test("a repair that fails after it has stopped the node says so, with the command that starts the node", () =>
+  withEmbedded({ programs: { 3: [proaBinary()] } }, async (cluster) => {
+    await cluster.caughtUp();
+    await cluster.host.ok("rm -rf n3/snapshots && touch n3/snapshots");
+    const { stderr } = await cluster.proa("node repair --data n3 --json");
+    expect(JSON.parse(stderr).error.hint).toMatch(/has stopped the node; .* proa node start --existing --data \S*n3$/);
+    expect((await cluster.proa("node repair --data n3")).stderr).not.toContain("stopped the node");
+  }));
+
 test("a repair keeps the large values of a space whose only voter is the repaired node", () =>
   withEmbedded({}, async (cluster) => {
     const value = "v".repeat(100_000); // stored in a segment

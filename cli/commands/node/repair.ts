@@ -1,5 +1,8 @@
 /** `proa node repair`. */
-import { resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { expectedErrorOf } from "../../output/error_report.ts";
+import { incompleteMarks } from "../../../src/storage/mod.ts";
 import { nodeDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
@@ -25,11 +28,43 @@ const otherClusterWarning =
   "the nodes that respond belong to another cluster, as after a restore or a start on empty directories; " +
   "to join that cluster, add this node with a new id and an empty directory";
 
-export async function repairNode(flags: RequestOf<"node repair">, given: Context): Promise<void> {
-  const { runtime, output, env } = given;
-  const settings = await nodeDirectoryOf(flags, env);
+interface RepairedDirectory {
+  readonly settings: Awaited<ReturnType<typeof nodeDirectoryOf>>;
+  /** Stops the node if it runs. */
+  readonly stop: () => Promise<void>;
+  /** The last line of the output. */
+  readonly next: string;
+}
+
+export async function repairNode(flags: RequestOf<"node repair">, context: Context): Promise<void> {
+  const settings = await nodeDirectoryOf(flags, context.env);
   const directory = resolve(settings.data);
   const next = `start the node as usual, for example: ${restartCommand(settings.data)}${configFlagOf(flags.config)}`;
+  const progress = { hasStopped: false };
+  const stop = async (): Promise<void> => {
+    progress.hasStopped = await stopIfRunning(directory, context.runtime);
+    // A signal or --timeout ends the command without the error below.
+    if (progress.hasStopped) context.output.note("stopped the node");
+  };
+  try {
+    await repair(flags, { settings, stop, next }, context);
+  } catch (thrown) {
+    const error = expectedErrorOf(thrown);
+    if (!progress.hasStopped || error === null) throw thrown;
+    const isIncomplete = existsSync(join(directory, incompleteMarks.repair));
+    const state = isIncomplete ? ", which cannot start until a repair completes" : `; ${next}`;
+    const advice = error.hintParts.length === 0 ? [] : [...error.hintParts, ". "];
+    throw error.with({ hint: [...advice, `This command has stopped the node${state}`] });
+  }
+}
+
+async function repair(
+  flags: RequestOf<"node repair">,
+  { settings, stop, next }: RepairedDirectory,
+  given: Context,
+): Promise<void> {
+  const { runtime, output } = given;
+  const directory = resolve(settings.data);
   const identity = identityForRepair({ runtime, directory });
   const node = { nodeId: identity.nodeId, cluster_id: identity.clusterId, lineage: storedLineage(directory, given) };
   const { clusterId } = given.authentication;
@@ -61,7 +96,6 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
     const { nodeId: id } = identity;
     const known = [...addresses.peers, ...peersIn(settings, id)];
     const hasPeers = known.length > 0 || explicitEndpoints(given) !== null;
-    const stop = (): Promise<void> => stopIfRunning(directory, runtime);
     return endWait({ directory, id, connect: hasPeers ? connect : null, stopNode: stop, next, yes: flags.yes }, given);
   }
   const peers = await connect();
@@ -76,16 +110,16 @@ export async function repairNode(flags: RequestOf<"node repair">, given: Context
         verifiedProcess(directory, running);
         return `Stop node ${identity.nodeId}, and replace its data in ${directory} by a copy from the cluster?`;
       });
-      await stopIfRunning(directory, runtime);
+      await stop();
     },
   });
   output.confirmation(result, [...linesOf(result), next].join("\n"));
 }
 
-/** Looks the process up again, because it may have changed during a question. */
-async function stopIfRunning(directory: string, runtime: Context["runtime"]): Promise<void> {
+/** Looks the process up again, because it may have changed during a question. Returns whether it has stopped a node. */
+async function stopIfRunning(directory: string, runtime: Context["runtime"]): Promise<boolean> {
   const running = findNode(runtime, directory);
-  if (running !== null) await stopNode(verifiedProcess(directory, running), performance.now() + stopTimeoutMs);
+  return running !== null && (await stopNode(verifiedProcess(directory, running), performance.now() + stopTimeoutMs));
 }
 
 function linesOf(result: Repaired | RestoredFiles): readonly string[] {
