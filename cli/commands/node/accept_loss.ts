@@ -125,7 +125,8 @@ function throwRefusal(error: unknown): never {
     cause: error,
     hint:
       `nothing was changed. ${first} the ` +
-      "member, repeat the command, and start the member before this node: running nodes compare their logs themselves",
+      "member, repeat the command, and start the member before this node: running nodes compare their logs themselves. " +
+      "If the member waits too, stop all nodes, run the command on each, and start them together",
   });
 }
 

@@ -131,6 +131,7 @@ export function isMemberCertificate(certificate: ClientCertificate | undefined):
  * | is trusted only for clients | the certificate is a node's | ended |
  * | is trusted only for clients | there is no record of the CA | previous |
  * | any | there is no record, or no rotation has happened | current |
+ * | is the CA of the files | the files have a newer CA than the record | current |
  * | is the record's CA | the files have a newer CA than the record | previous |
  * | is the record's CA | | current |
  * | is the one that the record is replacing | | previous |
@@ -149,8 +150,8 @@ function statusIn(
     if (authority === null) return "previous";
   }
   if (authority === null || (authority.unknownTo === undefined && !isRecordBehind)) return "current";
-  if (chainLeadsTo(chain, authority.cert))
-    return !isRecordBehind || chainLeadsTo(chain, ownCa) ? "current" : "previous";
+  if (isRecordBehind && chainLeadsTo(chain, ownCa)) return "current";
+  if (chainLeadsTo(chain, authority.cert)) return isRecordBehind ? "previous" : "current";
   if (authority.previous !== undefined && chainLeadsTo(chain, authority.previous.cert)) return "previous";
   return isRecordBehind ? "unknown" : "ended";
 }
