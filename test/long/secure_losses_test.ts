@@ -83,6 +83,72 @@ test.each([
   })(),
 );
 
+/** Gives `client` a context of the user ada, and uses it once. */
+async function addClient(host: EmbeddedHost, client: EmbeddedHost): Promise<void> {
+  await host.ok(`proa user add ada --no-password --role root && proa context export ${client.home}/ada.json --for ada`);
+  await client.ok("proa context import ada.json && proa put k v");
+}
+
+const holdersIn = async (host: EmbeddedHost) => (await host.admin.ca()).held_by.map(({ name }) => name);
+
+test(
+  "a client whose renewal the log has lost releases the old CA again, and stays listed",
+  withEmbeddedHosts(async (a, client) => {
+    await a.init();
+    await addClient(a, client);
+    await a.rotate(hourMs);
+    await checkpoint(a);
+    await client.ok("proa put k v");
+    expect(await holdersIn(a)).toEqual([]);
+    await acceptLoss(a);
+    await a.embed("--existing");
+    expect(await holdersIn(a)).toEqual(["ada"]);
+    await client.ok("proa put k v");
+    expect(await holdersIn(a)).toEqual([]);
+    await a.rotate(0);
+    await a.rotate(hourMs);
+    expect(await holdersIn(a)).toEqual(["ada"]);
+  }),
+);
+
+test(
+  "the next rotation waits for a client that has renewed in a lost rotation",
+  withEmbeddedHosts(async (a, client) => {
+    await a.init();
+    await addClient(a, client);
+    await checkpoint(a);
+    await a.rotate(hourMs);
+    await client.ok("proa put k v");
+    await a.rotate(0);
+    await acceptLoss(a);
+    await a.embed("--existing", "had lost a rotation");
+    await a.rotate(hourMs);
+    expect(await holdersIn(a)).toEqual(["ada"]);
+    await client.ok("proa put k v");
+    expect(await holdersIn(a)).toEqual([]);
+  }),
+);
+
+test(
+  "voters that have all lost a rotation give their status, and accept the loss while the others run",
+  withEmbeddedHosts(async (a, b) => {
+    await a.init();
+    await b.join(a);
+    for (const host of [a, b]) {
+      await host.kill();
+      await host.ok(`cp ${data}/raft.db kept`);
+    }
+    await Promise.all([a, b].map((host) => host.embed("--existing")));
+    await a.rotate(0);
+    for (const host of [a, b]) {
+      await host.kill();
+      await host.ok(`mv kept ${data}/raft.db && rm -f ${data}/raft.db-wal`);
+    }
+    await b.embed("--existing");
+    expect(await a.ok("proa node repair --accept-loss --yes")).toContain("node 2 waits too");
+  }),
+);
+
 test(
   "a recovery keeps the CA of a rotation that the survivor's log has lost",
   withEmbeddedHosts(async (a) => {

@@ -109,7 +109,11 @@ export function acceptedSigner(context: ServiceContext, certificate: ClientCerti
 
 /** The old CA outlives its deadline until the members have adopted the new CA. No client may renew in that time. */
 function dueAt(context: ServiceContext, certificate: ClientCertificate, record: RenewableCertificate): number | null {
-  if (signerOf(context, certificate) === ownCasOf(context)[0])
+  const [newest] = ownCasOf(context);
+  if (signerOf(context, certificate) === newest) {
+    // The log has lost the renewal, and the record would end with the old CA.
+    if (record.ca !== newest.keyId) return 0;
     return Math.min(certificate.expiresAt, lastExpiryOf(record)) - record.lifetimeMs / 2;
+  }
   return hasDeadlinePassed(context.node.records, context.platform.wallTime()) ? null : 0;
 }

@@ -1,6 +1,7 @@
 /** Tells a client what its context must follow: the CAs, the members, and the successor of its certificate. */
 import type { Json } from "../../api/types.ts";
 import { crc32 } from "../../lib/bytes/checksum.ts";
+import { epochOf } from "../../lib/cluster/epoch.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
 import { type Call, catchUp } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
@@ -52,7 +53,7 @@ export const updateContext = operation<Json<"contextRequest">, Json<"clientConte
 
 /**
  * Changes when {@link updateContext} has news for a client with `certificate`, or needs to hear from it. Nodes that have
- * applied the same entries agree on it. It verifies a signature only once for each certificate and CA.
+ * applied the same entries in the same epoch agree on it. It verifies a signature only once for each certificate and CA.
  */
 export function contextDigest(context: ServiceContext, certificate: ClientCertificate | null | undefined): string {
   return contextDigests(context)(certificate);
@@ -61,9 +62,11 @@ export function contextDigest(context: ServiceContext, certificate: ClientCertif
 /** Returns {@link contextDigest} for many clients, and computes what they share once. Use it only within one turn. */
 export function contextDigests(context: ServiceContext): (certificate: ClientCertificate | null | undefined) => string {
   const { node, platform } = context;
+  const { level, term } = node.view(groupZero);
   const parts = [
     node.clusterId,
-    node.view(groupZero).level,
+    level,
+    epochOf(term), // an accepted loss may have taken what a client has reported
     ...ownCasOf(context).map(({ keyId }) => keyId),
     ...node.servers.map(({ service }) => service).sort(),
   ];

@@ -1,6 +1,7 @@
 /**
  * Lets clients keep renewing after a restore or a recovery, which loses the renewals since the backup. A record that was
- * valid in the backup may stand for a certificate that lasts up to one lifetime from the start of the new cluster.
+ * valid in the backup may stand for a certificate that lasts up to one lifetime from the start of the new cluster. The
+ * same holds after an accepted loss that has taken the end of a CA from the log.
  *
  * Each node restores a backup by itself, and all must get the same state. The restore therefore only leaves a mark, and the
  * running cluster turns that mark into times.
@@ -9,17 +10,24 @@ import { ProaError } from "../../lib/errors.ts";
 import type { RecordChange } from "../../wire/mod.ts";
 import { type Call, catchUp } from "../call.ts";
 import { changeRecords } from "../cluster/records.ts";
-import { authorityIn, type Records } from "../join/join_records.ts";
+import type { Records } from "../join/join_records.ts";
 import type { ServiceContext } from "../context.ts";
 import { ownCaller } from "./access.ts";
-import { isRenewable, issuedIn, lastExpiryOf, type RenewableCertificate, updateChange } from "./certificate_records.ts";
+import {
+  isRenewable,
+  issuedIn,
+  lastExpiryOf,
+  ownCasIn,
+  type RenewableCertificate,
+  updateChange,
+} from "./certificate_records.ts";
 import { ownCasOf } from "./own_cas.ts";
 
 interface RestoreMark {
   /** A time that the restored state had reached. Milliseconds since 1970. */
   readonly savedAt: number;
-  /** The certificate of the old CA, if the state was saved during a rotation. */
-  readonly previousCa?: string | undefined;
+  /** The certificates of the CAs that the state trusted, and that have ended with the loss. */
+  readonly endedCas?: readonly string[];
 }
 
 /** Holds a {@link RestoreMark}. */
@@ -29,14 +37,15 @@ const restoredRecord = "certificate/restored";
  * The mark for a restored state whose last write was at `writtenAt`, and whose rotation has not been ended yet. Null if no
  * renewal can have been lost.
  */
-export function restoreMark(records: Records, writtenAt: number): RecordChange | null {
+export function restoreMark(
+  records: Records,
+  writtenAt: number,
+  endedCas = ownCasIn(records).slice(1),
+): RecordChange | null {
   const renewable = issuedIn(records).filter(isRenewable);
   if (renewable.length === 0 || records.get(restoredRecord) !== null) return null;
   const signedAt = renewable.map(({ expiresAt = 0, lifetimeMs }) => expiresAt - lifetimeMs);
-  const mark: RestoreMark = {
-    savedAt: Math.max(writtenAt, ...signedAt),
-    previousCa: authorityIn(records)?.previous?.cert,
-  };
+  const mark: RestoreMark = { savedAt: Math.max(writtenAt, ...signedAt), endedCas };
   return { name: restoredRecord, value: JSON.stringify(mark) };
 }
 
@@ -62,14 +71,13 @@ export async function allowForLostRenewals(call: Call): Promise<boolean> {
 /** A client of the old CA may have renewed during the rest of the saved rotation. */
 function extendedRecords(
   context: ServiceContext,
-  { savedAt, previousCa }: RestoreMark,
+  { savedAt, endedCas = [] }: RestoreMark,
 ): readonly RenewableCertificate[] {
   const { node, platform } = context;
   // The CA of the restored state, although another rotation may have begun since.
   const restored = ownCasOf(context).at(-1)?.keyId;
-  const previous = previousCa === undefined ? undefined : platform.cryptography.keyIdOf(previousCa);
-  const wasValid = (ca: string | undefined, expiresAt: number): boolean =>
-    expiresAt >= savedAt && (ca === restored || ca === previous);
+  const cas = new Set([restored, ...endedCas.map(platform.cryptography.keyIdOf)]);
+  const wasValid = (ca: string | undefined, expiresAt: number): boolean => expiresAt >= savedAt && cas.has(ca);
   if (restored === undefined) return [];
   return issuedIn(node.records)
     .filter(isRenewable)
