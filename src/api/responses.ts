@@ -529,6 +529,10 @@ export const caStatus = z.object({
   missed_by: ids.describe("the members that a forced rotation has left out, until they return"),
   exposed_to: ids.describe("the removed or left-out members that may expose the key of the CA that signs"),
   inherited: z.boolean().optional().describe("whether that CA is from before a restore or recovery"),
+  limits_caller: z
+    .boolean()
+    .optional()
+    .describe("only for GET: whether the next rotation limits the certificate of this request to keys"),
 });
 
 export * from "./certificate_schemas.ts";

@@ -18,6 +18,19 @@ function filesOf(host: LocalHost, name: "root" | "node", directory = pki): { ca:
 }
 
 test(
+  "a rotation that would take the role root from its caller is refused, and names the export",
+  withEmbeddedHosts(async (a, laptop) => {
+    await a.init();
+    await laptop.ok(`mkdir copy && cp ${a.home}/${pki}/ca.crt ${a.home}/${pki}/root.* copy`);
+    for (const flags of ["", "--overlap 1h"])
+      await laptop.fails(`proa cert rotate -e ${a.service} --cert copy/root.crt ${flags}`, 6, "export FILE --for root");
+    expect((await a.admin.ca()).previous).toBeNull();
+    await a.ok(`proa context export ${laptop.home}/root.json --for root`);
+    await laptop.ok("proa context import root.json --replace && proa cert rotate --overlap 1h && proa token create");
+  }),
+);
+
+test(
   "a rotation outlasts a restart of the leader, loses no write, and locks out a holder of the old key",
   withEmbeddedHosts(async (a, b, c) => {
     await a.init();

@@ -8,9 +8,12 @@ import { confirmAtTerminal, isInteractive } from "../../input/confirmation.ts";
 import type { RequestOf } from "../index.ts";
 import { rotationNeedsOverlapError, rotationNeedsUpgradeError } from "../../../src/api/rotation_level.ts";
 import { durationText } from "../../../src/lib/time/duration.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
+import { completePaths } from "../../../src/net/tls/files.ts";
+import { isHostCertificate } from "../../../src/client/context/files.ts";
+import { tlsPathsOf } from "../../client/security.ts";
 import { Admin } from "../../../src/client/admin.ts";
 import type { RotationFlags } from "../../../src/lib/messages/rotation_advice.ts";
 import { featureLevels } from "../../../src/wire/mod.ts";
@@ -52,6 +55,8 @@ export async function rotate(request: RequestOf<"cert rotate">, context: Context
     if (hasUsers) await rejectPasswordLockout(terms, context);
     if (!isGuarded) await rejectLockout(before, terms, context);
   }
+  if (isGuarded && overlapMs !== 0 && before.previous === null && kind !== "ended")
+    await rejectLimitedCaller(before, context);
   const tokensEnd = !hasUsers || (isGuarded && before.previous !== null) ? null : isGuarded ? "atStart" : "withCa";
   const { spaces } = await adminOf(context).spaces();
   const features: ClusterFeatures = { tokensEnd, hasClusterKey: transport.key !== null };
@@ -93,6 +98,29 @@ async function rejectPasswordLockout({ replace, force }: Terms, context: Context
   const { users } = await adminOf(context).users();
   const names = users.filter(({ password }) => password).map(({ name }) => name);
   if (names.length > 0) throw rotationNeedsOverlapError(replace, names, force);
+}
+
+/**
+ * The cluster cannot refuse, because it cannot tell a host from a copy of that host's key. An overlap of 0 is not refused,
+ * because it is meant to lock out every client, and may be urgent.
+ */
+async function rejectLimitedCaller(before: CaStatus, context: Context): Promise<void> {
+  const paths = tlsPathsOf(context);
+  // The node of this host replaces its certificate at the start.
+  if (before.limits_caller !== true || isHostCertificate(paths && completePaths(paths).cert)) return;
+  await context.authentication.keeper?.settle(); // the first refresh of a context may record its key
+  if ((await adminOf(context).ca()).limits_caller !== true) return;
+  const reason =
+    "the cluster cannot renew the certificate of this command, which would lose the role root at the start";
+  throw new ProaError("PRECONDITION_FAILED", `Cannot rotate the CA: ${reason}`, {
+    hint: [
+      "nothing was changed. On a host of the cluster, run ",
+      proa`context export FILE --for root`,
+      "; then run ",
+      proa`context import FILE --replace`,
+      " here, and repeat the command. Or rotate on that host",
+    ],
+  });
 }
 
 /** Null if the command takes nothing from any client that the rotation in progress would have left it. */

@@ -38,17 +38,24 @@ export class RotationGuard {
   ) {}
 
   /** Whether `credentials` are good only for keys, and for the routes that need no more than `limitedRoot`. */
-  isLimited({ certificate, authorization, forwarded }: Credentials): boolean {
+  isLimited(credentials: Credentials): boolean {
+    const { certificate, forwarded } = credentials;
     if (certificate === undefined) return false;
     const { guard } = this;
     if (guard === null) return false;
     // The sender may be a forger, or a member that has missed the start and forwards for one.
     if (isMemberCertificate(certificate)) return !isSameSecret(forwarded?.voucher ?? "", guard.voucher);
-    // A password or a token identifies the client, and the start of the rotation has ended the old tokens.
-    if (authorization !== null && this.node.rules(groupZero).enabled) return false;
+    if (this.isSignedIn(credentials)) return false;
     if (this.trust?.statusOf(certificate) === "current") return false;
     const until = guard.unlimitedUntil.getOrInsertComputed(certificate, () => this.unlimitedUntil(certificate));
     return until < this.platform.wallTime();
+  }
+
+  /** Whether a rotation that starts now limits a client with `credentials`. */
+  wouldLimit(credentials: Credentials): boolean {
+    const { certificate } = credentials;
+    if (certificate === undefined || this.isSignedIn(credentials)) return false;
+    return this.unlimitedUntil(certificate) < this.platform.wallTime();
   }
 
   /** The denial of an administrative request with `credentials`; null if they are not limited. */
@@ -70,6 +77,11 @@ export class RotationGuard {
   awaitedMember({ certificate }: Credentials): NodeId | null {
     const member = certificate === undefined || this.guard === null ? null : parseMemberName(certificate);
     return member === null || hasCertificate(this.node.records, member.id) ? null : member.id;
+  }
+
+  /** A password or a token identifies the client, and the start of a rotation ends the old tokens. */
+  private isSignedIn({ authorization }: Credentials): boolean {
+    return authorization !== null && this.node.rules(groupZero).enabled;
   }
 
   /** Until when the records show that no old disk has the key of `certificate`. Milliseconds since 1970. */

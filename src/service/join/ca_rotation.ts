@@ -48,7 +48,8 @@ export const readCa = operation({
   need: "limitedRoot",
   async run(call) {
     await catchUp(call);
-    return caStatus(call.context);
+    const { context, caller } = call;
+    return { ...caStatus(context), limits_caller: context.access.guard.wouldLimit(caller.credentials) };
   },
 });
 
