@@ -114,6 +114,8 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
     ).toEqual([]);
     const isDone = !/exit \d+$/.test(output);
     if (!isDone) expect(changed, output).toEqual([]);
+    // Only a missing deployment, a refusal and a failed check may stop a command.
+    if (!isDone) expect(output).toMatch(/exit [567]$/);
     return { output, changed, isDone };
   };
   for (const { kind, prefix, ...rest } of steps) {
@@ -149,7 +151,7 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
       const own = model.keysOf(prefix);
       const isOwn = Object.keys(wanted).every((key) => own.includes(key));
       const isClear = isOwn && model.owners.has(prefix) && own.every((key) => !model.touched.has(key));
-      const { output, changed, isDone } = await guarded(prefix, `${commands[kind]} --from jsonl`, lines.join(""));
+      const { output, changed, isDone } = await guarded(prefix, `${commands[kind]} --from proa`, lines.join(""));
       if (isClear && kind !== "fail") expect(isDone, output).toBe(true);
       if (!isDone) continue;
       if (kind !== "import")
@@ -177,11 +179,15 @@ test("no operation on a prefix changes a key of another prefix, or takes back a 
   withSingleNode(async ({ client, endpoint }) => {
     const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
     let count = 0;
-    const steps = fc.array(step, { minLength: 1, maxLength: 30, size: "max" });
-    const property = fc.asyncProperty(steps, (list) => run({ client, proa }, `run${count++}/`, list));
+    const steps = fc.array(step, { minLength: 10, maxLength: 25, size: "max" });
+    // Without these deployments, few runs would have nested owners.
+    const first = (prefix: string) => ({ kind: "apply", prefix, depth: 1, x: "1", y: "1", keeps: false });
+    const property = fc.asyncProperty(fc.shuffledSubarray(prefixes, { minLength: 2 }), steps, (deployed, list) =>
+      run({ client, proa }, `run${count++}/`, [...deployed.map(first), ...list]),
+    );
     await fc.assert(property, {
       seed: 1,
-      numRuns: 40,
+      numRuns: 25,
       plugins: [fc.unbiased()],
     });
   }));
