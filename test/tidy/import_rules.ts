@@ -124,7 +124,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   {
     from: /^src\/ui\/page\//,
-    to: /^src\/(client\/(leases\/(lock_entries|protected_keys)|keys\/(revert|type_differences)|outcomes)|auth\/rights)\.ts$/,
+    to: /^src\/(client\/(apply\/owners|leases\/(lock_entries|protected_keys)|keys\/(revert|type_differences)|outcomes)|auth\/rights)\.ts$/,
     because: "the page must decide as the commands and the nodes do",
   },
   {
