@@ -141,29 +141,27 @@ test("P18 the note of a group that the log lacks shows a loss, unless the group 
     });
   }));
 
-test("P18 a repair distrusts every log that it keeps, whatever shows the loss", async () => {
-  const alarm = { kind: "ROLLBACK", node: 1, message: "" };
-  const evidence = {
-    none: (former) => former.compareWithPeer(0, lastIndex),
-    note: (_, directory) =>
-      writeNote(
-        { directory, owner: encodeIdentity(readIdentity(directory)) },
-        { group: 0, index: lastIndex + 1, term: 1 },
-      ),
-    peer: (former) => former.compareWithPeer(0, lastIndex + 1),
-    quarantine: () => undefined,
-  };
-  for (const [name, add] of Object.entries(evidence)) {
-    await inTempDirectory((directory) => {
+test("P18 a repair distrusts every log that it keeps, whatever shows the loss, and in whichever group", () =>
+  inTempDirectory((root) => {
+    const alarm = { kind: "ROLLBACK", node: 1, message: "" };
+    const rows = combinations({ evidence: ["none", "note", "peer", "quarantine"], group: [0, 1] });
+    for (const { evidence, group } of rows) {
+      const directory = join(root, `${evidence}-${group}`);
       const options = writeLogs(directory, [alone, alone]);
-      if (name === "quarantine") writeQuarantine(directory, { alarm, group: 0, boot: 1 });
-      closingAfter(new FormerLog(options, readIdentity(directory), rules), (former) => {
-        add(former, directory);
-        expect([name, former.check(1).noted.note?.floor.partner]).toEqual([name, name === "none" ? undefined : 1]);
+      const identity = readIdentity(directory);
+      if (evidence === "quarantine") writeQuarantine(directory, { alarm, group, boot: 1 });
+      if (evidence === "note")
+        writeNote({ directory, owner: encodeIdentity(identity) }, { group, index: lastIndex + 1, term: 1 });
+      closingAfter(new FormerLog(options, identity, rules), (former) => {
+        // A repair compares every space with its peers. This node has no log of group 2.
+        for (const each of [0, 1, 2])
+          former.compareWithPeer(each, evidence === "peer" && each === group ? lastIndex + 1 : lastIndex);
+        const partners = [0, 1].map((each) => former.check(each).noted.note?.floor.partner);
+        const partner = evidence === "none" ? undefined : 1;
+        expect({ evidence, group, partners }).toEqual({ evidence, group, partners: [partner, partner] });
       });
-    });
-  }
-});
+    }
+  }));
 
 test("a start reads all of the recorded snapshot of each group", () =>
   inTempDirectory((directory) => {
