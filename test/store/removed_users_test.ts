@@ -39,12 +39,13 @@ const certificate = (state: string, serial: string, fields: object): wire.Record
 test("the removal of a user revokes its listed certificates, and records the time", () => {
   const { store, records, addAndRemove } = storeAt(10);
   records(certificate("issued", "0A", { name: "sam" }), certificate("issued", "0B", { name: "ada" }));
-  records({ name: "certificate/issued/0C", value: "not JSON" });
+  records({ name: "certificate/issued/0C", value: "not JSON" }, certificate("issued", "0D", { name: "sam" }));
   addAndRemove("sam", 5000);
   expect(store.records.list("").map(({ name, value }) => `${name} ${value}`)).toEqual([
     'certificate/issued/0B {"serial":"0B","name":"ada"}',
     "certificate/issued/0C not JSON",
     'certificate/revoked/0A {"serial":"0A","name":"sam","revokedAt":5000}',
+    'certificate/revoked/0D {"serial":"0D","name":"sam","revokedAt":5000}',
     'user/removed/sam {"revision":1,"removedAt":5000}',
   ]);
   addAndRemove("sam", 4000);
@@ -112,32 +113,44 @@ test("at the limit, the oldest removed name that no user has is forgotten", () =
 });
 
 const create = (name: string) => ({ kind: "create", name, founders: [1], voters: null, quotaBytes: 0 }) as const;
-const grant = (space: string): wire.RulesChange => ({
-  kind: "allow",
-  name: "app",
-  right: { space, access: "read", start: noPassword, end: null },
-});
-const spacesOf = ({ rules }: Store) => rules.roles.get("app")?.map(({ space }) => space);
+const roles = ["app", "ops"];
+/** Two roles get two permissions in each space. */
+const grants = (...spaces: string[]): wire.RulesChange[] =>
+  roles.flatMap((name) =>
+    (["read", "write"] as const).flatMap((access) =>
+      spaces.map((space) => ({
+        kind: "allow",
+        name,
+        right: { space, access, start: wire.keyBytes(access), end: null },
+      })),
+    ),
+  );
+const addRoles = roles.map((name) => ({ kind: "addRole", name }) as const);
 
-test("the removal of a space ends the permissions in it", () => {
+function expectGrantsIn({ rules }: Store, spaces: readonly string[]): void {
+  for (const role of roles)
+    expect(rules.roles.get(role)?.map(({ space }) => space)).toEqual(spaces.flatMap((space) => [space, space]));
+}
+
+test("the removal of a space ends every permission in it, of every role", () => {
   const { store, rules, space } = storeAt(10);
   for (const name of ["team", "other"]) space(create(name));
   expect(store.rules.revision).toBe(0);
-  rules({ kind: "addRole", name: "app" }, grant("default"), grant("other"), grant("team"));
+  rules(...addRoles, ...grants("default", "other", "team"));
   space(create("team"));
-  expect(spacesOf(store)).toEqual(["default", "other", "team"]);
+  expectGrantsIn(store, ["default", "other", "team"]);
   space({ kind: "remove", id: 1 });
-  expect(spacesOf(store)).toEqual(["default", "other"]);
+  expectGrantsIn(store, ["default", "other"]);
 });
 
 test("a new space inherits no permission from a late grant, or from a removal below level 10", () => {
   const { store, rules, space, raise } = storeAt(9);
   space(create("old"));
-  rules({ kind: "addRole", name: "app" }, grant("old"));
+  rules(...addRoles, ...grants("old"));
   space({ kind: "remove", id: 1 });
   raise(10);
-  rules(grant("late"));
-  expect(spacesOf(store)).toEqual(["late", "old"]);
+  rules(...grants("late"));
+  expectGrantsIn(store, ["late", "old"]);
   for (const name of ["old", "late"]) space(create(name));
-  expect(spacesOf(store)).toEqual([]);
+  expectGrantsIn(store, []);
 });
