@@ -191,6 +191,24 @@ test("a node that is cut off ends a wait with an error, and never confirms an ol
     expect(first.body).toBe('{"port":81}');
   }));
 
+test("spaces with the same prefix share no document, tag or error", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, leader }) => {
+    // Each space has a lower revision than the previous one, so the state of any earlier space would seem new enough.
+    const writes = { empty: ["other", 4], first: ["app/name", 3], second: ["app/name", 2] } as const;
+    for (const [space, [key, count]] of Object.entries(writes)) {
+      await client.admin.createSpace({ name: space });
+      for (let at = 0; at < count; at++) await send(leader.url, `PUT /v1/spaces/${space}/kv/${key}`, { body: space });
+    }
+    const spaces = Object.keys(writes);
+    const expected = [failure(404, "has no keys"), { body: '{"name":"first"}' }, { body: '{"name":"second"}' }];
+    const concurrent = await Promise.all(spaces.map((space) => read(leader, undefined, { space })));
+    expect(concurrent).toMatchObject(expected);
+    const { tag } = concurrent[1];
+    expect(await Array.fromAsync(spaces, (space) => read(leader, undefined, { space }))).toMatchObject(expected);
+    const conditional = await Array.fromAsync(spaces, (space) => read(leader, undefined, { space, tag }));
+    expect(conditional.map(({ status }) => status)).toEqual([404, 304, 200]);
+  }));
+
 test("a node that does not host the space serves the wait, also after the space was created again", () =>
   inVirtualTime(async ({ client, follower, leader, world }) => {
     const space = "team";
