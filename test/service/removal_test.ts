@@ -12,6 +12,7 @@ import { withCertificateIds } from "../../src/service/access/revoked_certificate
 import { changeRules, digestOfPassword } from "../../src/service/access/users.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { SimCryptography } from "../../src/sim/whole/certificates/cryptography.ts";
+import { removalOf, removalRevocationsMax, revokedRecordPrefix } from "../../src/store/removed_users.ts";
 import { writeRecordChanges } from "../../src/wire/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -76,6 +77,27 @@ test.each([true, false])("only a certificate from after a removal counts (own CA
     { isManaged },
   ),
 );
+
+test("after a removal whose revocations do not fit, only a certificate that is listed again counts", () =>
+  withCa(async ({ node, time, call, issue }) => {
+    const revoked = Array.from({ length: removalRevocationsMax }, (_, at) => ({
+      name: revokedRecordPrefix + at,
+      value: JSON.stringify({ serial: `F${at}`, name: "ada", revokedAt: time.now }),
+    }));
+    await changeRecords(call, revoked);
+    await changeRules(call, [add]);
+    const [listed, unlisted] = [await issue(), await issue()];
+    await addCertificate(call, listed.cert);
+    await changeRules(call, [remove]);
+    expect(removalOf(node.records, "sam")?.removedAt).toBeNull();
+    time.now += 1000;
+    await changeRules(call, [add]);
+    const fresh = await issue();
+    for (const each of [listed, unlisted, fresh]) expect(each.denial()).toBe("certificate_revoked");
+    await addCertificate(call, fresh.cert);
+    expect(fresh.denial()).toBeNull();
+    for (const old of [listed, unlisted]) expect(old.denial()).toBe("certificate_revoked");
+  }));
 
 test("a certificate that is issued during the removal of its user is not listed", () =>
   withCa(async ({ node, call }) => {
@@ -186,6 +208,9 @@ test("a follower that has missed the removal of a user forwards no write of an u
   expect(await forward({ commonName: "ada" })).toBe("certificate_revoked");
   expect(await forward({ commonName: "ada", validFrom: 6 })).toBe("ok");
   expect(await forward({ commonName: "bob" })).toBe("ok");
+  const withoutTime = rules({ kind: "addUser", name: "ada", secret }, { kind: "deleteUser", name: "ada" });
+  await cluster.endOf(cluster.writeAs("root", 0, withoutTime));
+  expect(await forward({ commonName: "ada", validFrom: 6 })).toBe("certificate_revoked");
 });
 
 test("the certificate of a host ends with the entry that removes its node, listed or not", async () => {
