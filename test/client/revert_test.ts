@@ -4,7 +4,14 @@ import { type UndoClient, undoRevision } from "../../src/client/apply/undo.ts";
 import type { Client } from "../../src/client/client.ts";
 import { HistoryPin } from "../../src/client/history_pin.ts";
 import { differences } from "../../src/client/keys/differences.ts";
-import { revert, revertInBatches, type RevertStore } from "../../src/client/keys/revert.ts";
+import {
+  expectedResults,
+  isWritten,
+  revert,
+  revertInBatches,
+  type RevertOutcome,
+  type RevertStore,
+} from "../../src/client/keys/revert.ts";
 import { revertStoreOf } from "../../src/client/keys/revert_store.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
@@ -12,14 +19,26 @@ import { rejection } from "../helpers/errors.ts";
 
 /** A value and the name of its lease. */
 const states = ["", "1", "2", "1 first", "1 second"];
+/** This lease ends between the change and the write of the present state. */
+const expiring = "1 ended";
+const hasLease = (state: string): boolean => state.length > 1;
 
-test("a revert restores the value and lease of exactly the keys that have the changed value and lease", () =>
+function outcomeOf(old: string, changed: string, present: string): RevertOutcome {
+  const isUntouched = present === changed || (changed === expiring && present === "");
+  if (isUntouched && old !== expiring && old !== present) return old === "" ? "deleted" : "restored";
+  if (present === old || (hasLease(old) && present[0] === old[0])) return "unchanged";
+  if (old === expiring && (present === "" || hasLease(present))) return "lease_expired";
+  return isUntouched ? "permanent" : "conflict";
+}
+
+test("a revert restores the value and lease of exactly the keys that have the changed value and lease, as predicted", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const grant = async (): Promise<number> => (await client.lease.grant({ ttlMs: 600_000 })).id;
-    const leases = { none: 0, first: await grant(), second: await grant() };
+    const leases = { none: 0, first: await grant(), second: await grant(), ended: await grant() };
     const parse = (state: string) => ({ value: state[0], lease: leases[state.slice(2) || "none"] });
-    const rows = states.flatMap((old) =>
-      states.flatMap((changed) => [null, ...states].map((now) => [old, changed, now])),
+    const earlier = [...states, expiring];
+    const rows = earlier.flatMap((old) =>
+      earlier.flatMap((changed) => [null, ...states].map((now) => [old, changed, now])),
     );
     const write = async (column: number): Promise<number> => {
       const writes = rows
@@ -32,19 +51,21 @@ test("a revert restores the value and lease of exactly the keys that have the ch
       return client.revision();
     };
     const span = { from: await write(0), until: await write(1) };
+    await client.lease.revoke(leases.ended);
     await write(2);
-    const outcomes = new Map<string, string>();
-    for await (const { key, outcome } of revert(revertStoreOf(client), differences(client, {}, span, { leases: true })))
-      outcomes.set(Buffer.from(key).toString(), outcome);
+    const outcomesOf = async (run: typeof revert | typeof expectedResults) => {
+      const results = run(revertStoreOf(client), differences(client, {}, span, { leases: true }));
+      return new Map(await Array.fromAsync(results, ({ key, outcome }) => [Buffer.from(key).toString(), outcome]));
+    };
+    const [predicted, outcomes] = [await outcomesOf(expectedResults), await outcomesOf(revert)];
     const stored = new Map((await client.range({})).items.map((item) => [item.keyText, item]));
     for (const [old, changed, now] of rows) {
       const key = JSON.stringify([old, changed, now]);
-      const isUntouched = now === null || now === changed;
-      const isBack = now === old || (parse(old).lease !== 0 && now?.[0] === old[0]);
-      const outcome = isUntouched ? (old === "" ? "deleted" : "restored") : isBack ? "unchanged" : "conflict";
-      expect([key, outcomes.get(key)]).toEqual([key, old === changed ? undefined : outcome]);
+      const present = now ?? (changed === expiring ? "" : changed);
+      const outcome = old === changed ? undefined : outcomeOf(old, changed, present);
+      expect([key, predicted.get(key), outcomes.get(key)]).toEqual([key, outcome, outcome]);
       const { text: value, lease = 0 } = stored.get(key) ?? {};
-      expect({ key, value, lease }).toEqual({ key, ...parse(isUntouched ? old : now) });
+      expect({ key, value, lease }).toEqual({ key, ...parse(isWritten(outcome) ? old : present) });
     }
   }));
 
