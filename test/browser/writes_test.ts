@@ -6,7 +6,7 @@ import { servePage } from "../../src/ui/serve.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { leftOut } from "../helpers/tools.ts";
 import { browserIsMissing, expectPresentable, type Page, withPage } from "./browser.ts";
-import { button, openView, requestsDuring } from "./controls.ts";
+import { button, openView, requestsDuring, showValue } from "./controls.ts";
 import { restoresDeployments } from "./deployment_steps.ts";
 import { holdNextWrite, loseNextResponse, resendNextWrite } from "./lost_responses.ts";
 import { confirm, revertButton } from "./reverts.ts";
@@ -16,7 +16,7 @@ type Step = (page: Page, client: Client) => Promise<void>;
 
 function pageTest(title: string, steps: readonly Step[]): void {
   test.skipIf(browserIsMissing !== null)(`${title}${leftOut(browserIsMissing)}`, () =>
-    withSingleNode({ page: servePage }, ({ url, client }) =>
+    withSingleNode({ page: servePage, hasFastPasswords: true }, ({ url, client }) =>
       withPage(`${url}/?view=keys`, async (page) => {
         for (const step of steps) await step(page, client);
       }),
@@ -42,6 +42,7 @@ pageTest("a revert covers its whole revision, and the list marks hotfixes", [
   marksHotfixes,
 ]);
 pageTest("the changes mark deployments, and restore one", [restoresDeployments]);
+pageTest("a draft survives the end of a session, and the next user sees nothing of that session", [changesUser]);
 
 const editor = (page: Page): Locator => page.getByRole("textbox", { name: "Value" });
 const row = (page: Page, key: string): Locator => page.locator(`[data-key="${key}"]`);
@@ -235,6 +236,52 @@ async function reportsErrorOfClosedForm(page: Page): Promise<void> {
   await expectPresentable(page, "late-error");
   await button(page, "Dismiss").click();
   expect(await page.getByRole("alert").count()).toBe(0);
+}
+
+async function signIn(page: Page, user: string): Promise<void> {
+  await page.getByLabel("Name").fill(user);
+  await page.getByLabel("Password").fill("pw");
+  await button(page, "Sign in").click();
+  await button(page, `Sign ${user} out`).waitFor();
+}
+
+async function changesUser(page: Page, client: Client): Promise<void> {
+  await client.put("edited", "1");
+  const { revision } = await client.put("shown", "stored secret");
+  for (const name of ["ada", "bob"]) await client.admin.addUser({ name, password: "pw", roles: ["root"] });
+  await client.admin.addUser({ name: "root", password: null, roles: ["root"] });
+  await client.admin.setAuth(true);
+  await signIn(page, "ada");
+  await startPut(page, "new", "new secret");
+  await edit(page, "edited", "edited secret");
+  await button(page, "Sign ada out").click();
+  await signIn(page, "ada");
+  expect(await editor(page).innerText()).toBe("edited secret");
+
+  // Each of these outlives its view: a late error, the preview of a revert, and a revealed value.
+  const held = await holdNextWrite(page);
+  await button(page, "Save").click();
+  await openView(page, "Changes");
+  await held.drop();
+  await alertOf(page, "The node did not respond").waitFor();
+  await revertButton(page, revision).click();
+  await button(page, "Revert 1 key").waitFor();
+  await openView(page, "Keys");
+  await row(page, "shown").click();
+  await showValue(page, "stored secret");
+  await button(page, "a new key").waitFor();
+
+  await button(page, "Sign ada out").click();
+  await signIn(page, "bob");
+  await row(page, "edited").waitFor();
+  expect(await textsOf(page.locator(".drafts, .late-errors, pre:has-text('secret')"))).toEqual([]);
+  await page.getByText("The value is hidden").waitFor();
+  await row(page, "edited").click();
+  await button(page, "Edit").click();
+  expect(await editor(page).innerText()).toBe("1");
+  await openView(page, "Changes");
+  await revertButton(page, revision).waitFor();
+  expect(await button(page, "Revert 1 key").count()).toBe(0);
 }
 
 function deploy(client: Client, prefix: string, version: number): ReturnType<Client["apply"]> {
