@@ -258,14 +258,17 @@ async function changesUser(page: Page, client: Client): Promise<void> {
   await signIn(page, "ada");
   expect(await editor(page).innerText()).toBe("edited secret");
 
-  // Each of these outlives its view: a late error, the preview of a revert, and a revealed value.
+  // Each of these outlives its view: a late error, a running revert, and a revealed value.
   const held = await holdNextWrite(page);
   await button(page, "Save").click();
   await openView(page, "Changes");
   await held.drop();
   await alertOf(page, "The node did not respond").waitFor();
   await revertButton(page, revision).click();
-  await button(page, "Revert 1 key").waitFor();
+  await holdNextWrite(page);
+  const sent = page.waitForRequest((request) => request.method() !== "GET" && /\/(?:txn|kv\/)/.test(request.url()));
+  await button(page, "Revert 1 key").click();
+  await sent;
   await openView(page, "Keys");
   await row(page, "shown").click();
   await showValue(page, "stored secret");
@@ -281,7 +284,7 @@ async function changesUser(page: Page, client: Client): Promise<void> {
   expect(await editor(page).innerText()).toBe("1");
   await openView(page, "Changes");
   await revertButton(page, revision).waitFor();
-  expect(await button(page, "Revert 1 key").count()).toBe(0);
+  expect(await page.getByLabel(`Revert of revision ${revision}`).count()).toBe(0);
 }
 
 function deploy(client: Client, prefix: string, version: number): ReturnType<Client["apply"]> {
