@@ -5,6 +5,8 @@ import { z } from "zod";
 import { type Schema, ValidationError } from "../../src/connect.ts";
 import { rejection } from "../helpers/errors.ts";
 import { get, putTexts, withClient } from "../runtime/client/typed_reads.ts";
+import type { Shape } from "./generated_objects.ts";
+import { libraries } from "./schema_libraries.ts";
 
 const members = { debug: z.coerce.boolean(), port: z.number().catch(80) };
 const url = () => z.url().optional().meta({ id: "Url" });
@@ -38,6 +40,19 @@ for (const [title, schema] of Object.entries(schemas))
       await putTexts(client, { debug: "false", port: "8080" });
       expect(await get(client, schema)).toEqual({ debug: false, port: 8080 });
     }));
+
+const number: Shape = { kind: "number" };
+const objectOf = (members: Record<string, Shape>): Shape => ({ kind: "object", members, isStrict: true });
+
+for (const [library, schemaOf] of Object.entries(libraries)) {
+  test(`a null gets the default of ${library}, unless null is declared`, () =>
+    withClient(async (client) => {
+      await client.apply("app/", { a: null, b: null, c: 1, old: null });
+      const a: Shape = { kind: "default", of: number, fallback: 30 };
+      const schema = schemaOf(objectOf({ a, b: { ...a, of: { kind: "nullable", of: number } }, c: number }));
+      expect(await get(client, schema)).toEqual({ a: 30, b: null, c: 1 });
+    }));
+}
 
 test("text is converted at any depth of a schema that contains itself, or that has no end", () =>
   withClient(async (client) => {

@@ -119,8 +119,8 @@ test("a schema that coerces gets the value that the text spells, or the read fai
       ["disabled", boolean()],
       ["{on: false}", boolean()],
       ["[a, b]", string()],
-      ["null", string()],
-      ["null", date()],
+      ["[null]", z.array(string())],
+      ["[null]", z.array(date())],
       ["' '", numeric()],
       ["true", numeric()],
       [long, numeric()],
@@ -140,6 +140,35 @@ test("a followed object has all changes of a revision in which a value could not
     await states.next();
     await client.apply("app/", { a: "disabled", b: "2" });
     expect((await states.next()).value).toEqual({ a: false, b: "2" });
+    await states.return();
+  }));
+
+test("a null is a missing member unless the schema declares null, or any type", () =>
+  withClient(async (client) => {
+    await applyFile(client, "{a: null, b: null, c: null, d: null, old: null, e: {x: null, y: 1}, f: [{x: null}]}");
+    const schema = z.strictObject({
+      a: number.default(30),
+      b: z.coerce.number().default(30),
+      c: number.nullish().default(30),
+      d: z.unknown(),
+      e: all(number),
+      f: z.array(z.looseObject({})),
+    });
+    expect(await get(client, schema)).toStrictEqual({ a: 30, b: 30, c: null, d: null, e: { y: 1 }, f: [{ x: null }] });
+    for (const a of [number, z.coerce.number(), z.coerce.string(), z.coerce.date()])
+      expect(keyText((await rejection(get(client, z.object({ a })))).key)).toBe("app/a");
+  }));
+
+test("follow gives what get gives while a put hides a null that the schema does not declare", () =>
+  withClient(async (client) => {
+    await client.apply("app/", { b: null, c: 1, d: null });
+    const config = client.prefix("app/").object(all(number));
+    const states = config.follow();
+    await states.next();
+    for (const [name, value] of [["a", "1"], ["b", "2"], ["b"], ["b", "3"], ["d", "4"]]) {
+      await (value === undefined ? client.delete(`app/${name}`) : client.put(`app/${name}`, value));
+      expect(Object.entries((await states.next()).value)).toEqual(Object.entries(await config.get()));
+    }
     await states.return();
   }));
 

@@ -69,6 +69,13 @@ export class Declared {
     return this.branches.some((one) => typesOf(one)?.includes("object") && one["additionalProperties"] !== false);
   }
 
+  /** False if the member has other types only, or if the object rejects its name. */
+  mayBeNull(name: string): boolean {
+    const member = this.member(name);
+    if (member.branches.length === 0) return this.isOpen() || !this.has("object");
+    return member.types === null || member.has("null");
+  }
+
   /** A member of an object, or an element of a list. */
   member(name: string | number): Declared {
     const isNamed = typeof name === "number" ? this.isTuple : this.named.has(name);

@@ -71,6 +71,7 @@ export class Input {
       const isRemovable = record === undefined ? this.added.has(key) : record.type !== "null";
       if (value === null) return !this.isInferred && isRemovable && this.remove(key);
       const leaf = leafOf(key, value, record);
+      if (leaf.type === "null") return false;
       if (this.places.has(key)) return this.replace(leaf);
       return !this.isInferred && ++addedCount <= addedKeysMax && (record?.slashes.length ?? 0) === 0 && this.add(leaf);
     });
@@ -130,7 +131,9 @@ export class Input {
       if (member instanceof Map)
         object[name] = this.objectOf(member, declared.member(name), () => pathTo(path(), name));
       else {
-        this.set(folder, name, member);
+        // A null is also how a layer removes a key.
+        if (member.type === "null" && !declared.mayBeNull(name)) mapping.delete(name);
+        else this.set(folder, name, member);
         if (member.type !== "text" && member.type !== "bytes") start ??= member.key.slice(0, -name.length || undefined);
       }
     }
