@@ -52,7 +52,28 @@ for (const [library, schemaOf] of Object.entries(libraries)) {
       const schema = schemaOf(objectOf({ a, b: { ...a, of: { kind: "nullable", of: number } }, c: number }));
       expect(await get(client, schema)).toEqual({ a: 30, b: null, c: 1 });
     }));
+
+  test(`a required mapping of ${library} without keys is empty, with and without recorded types`, () =>
+    withClient(async (client) => {
+      const record: Shape = { kind: "record", of: number };
+      const db = objectOf({ limits: record, port: { kind: "default", of: number, fallback: 80 } });
+      const schema = schemaOf(objectOf({ size: number, record, db, other: { kind: "optional", of: record } }));
+      const expected = { size: 4, record: {}, db: { limits: {}, port: 80 } };
+      await putTexts(client, { size: "4" });
+      expect(await get(client, schema)).toEqual(expected);
+      await client.apply("app/", { size: 4, record: null });
+      expect(await get(client, schema)).toEqual(expected);
+    }));
 }
+
+test("a mapping without keys gets its fallback", () =>
+  withClient(async (client) => {
+    for (const schema of [
+      z.object({ limits: z.record(z.string(), z.number()).catch({ a: 1 }) }),
+      v.object({ limits: v.fallback(v.record(v.string(), v.number()), { a: 1 }) }),
+    ])
+      expect(await get(client, schema)).toEqual({ limits: { a: 1 } });
+  }));
 
 test("text is converted at any depth of a schema that contains itself, or that has no end", () =>
   withClient(async (client) => {

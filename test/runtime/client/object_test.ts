@@ -178,7 +178,23 @@ test("a required mapping outlasts the delete of its last key", () =>
     for (const name of ["é/flags/beta", "hosts/a/port"]) await client.delete(`app/${name}`);
     const schema = z.object({ é: z.object({ flags: all(z.boolean()) }), hosts: all(z.object({ port: number })) });
     expect(await get(client, schema)).toEqual({ é: { flags: {} }, hosts: { b: { port: 2 } } });
-    expect(await rejection(get(client, z.object({ never: all(text) })))).toBeInstanceOf(ValidationError);
+    const nullable = z.object({ é: z.object({ flags: all(z.boolean()).nullable() }) });
+    expect(await get(client, nullable)).toEqual({ é: { flags: {} } });
+    expect(await rejection(get(client, z.object({ never: all(text).nullable() })))).toBeInstanceOf(ValidationError);
+  }));
+
+test("follow gives an empty record after the delete of the key that held its entries", () =>
+  withClient(async (client) => {
+    await client.apply("app/", { size: 1, limits: {} });
+    await client.put("app/limits", '{"a":1}');
+    const states = client
+      .prefix("app/")
+      .object(z.object({ limits: all(number) }))
+      .follow();
+    expect((await states.next()).value).toEqual({ limits: { a: 1 } });
+    await client.delete("app/limits");
+    expect((await states.next()).value).toEqual({ limits: {} });
+    await states.return();
   }));
 
 const route = z.object({ host: text, port: number });

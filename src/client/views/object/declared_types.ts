@@ -2,7 +2,14 @@
 import { isRecord } from "../../../lib/text/json.ts";
 import { isError } from "../../../lib/system_errors.ts";
 import type { Schema } from "../codec.ts";
-import { coercesKeyword, inputKeyword, inputSchemaOf, type JsonSchema, listOf } from "./json_schema.ts";
+import {
+  coercesKeyword,
+  fallbacksKeyword,
+  inputKeyword,
+  inputSchemaOf,
+  type JsonSchema,
+  listOf,
+} from "./json_schema.ts";
 
 const bySchema = new WeakMap<object, Declared>();
 
@@ -62,6 +69,10 @@ export class Declared {
     const isRequired = (name: string): boolean =>
       this.branches.every((one) => !typesOf(one)?.includes("object") || listOf(one["required"]).includes(name));
     return (this.requiredNames ??= this.names.filter(isRequired));
+  }
+
+  hasFallback(name: string): boolean {
+    return this.branches.some((one) => listOf(one[fallbacksKeyword]).includes(name));
   }
 
   /** Whether an object accepts members that it does not name. */

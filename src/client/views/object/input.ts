@@ -24,6 +24,8 @@ interface Folder {
 const addedKeysMax = 16;
 /** V8 holds a larger object as a hash table, which it spreads several times slower than it fills one. */
 const spreadMembersMax = 16;
+/** Ends the search for missing members in a schema that contains itself. */
+const missingDepthMax = 8;
 
 export class Input {
   readonly document: Mapping;
@@ -89,6 +91,7 @@ export class Input {
   private remove(key: string): boolean {
     const { folder, name = "" } = this.places.get(key) ?? {};
     if (folder === undefined || folder.selectors.has(name) || folder.mapping.size === 1) return false;
+    if (folder.declared.required().includes(name)) return false;
     this.places.delete(key);
     this.added.delete(key);
     return folder.mapping.delete(name) && Reflect.deleteProperty(folder.object, name);
@@ -138,8 +141,8 @@ export class Input {
       }
     }
     if (start !== undefined) this.folders.set(start, this.folders.has(start) ? null : folder);
-    if (this.state.types.size === 0) addNulls(object, declared);
-    else this.addEmptied(object, declared, path);
+    this.addEmptied(object, declared, path);
+    addMissing(object, declared, this.state.types.size > 0);
     return object;
   }
 
@@ -156,15 +159,21 @@ export class Input {
 
 const pathTo = (path: string, name: string): string => `${path}${keyText(Buffer.from(name))}/`;
 
-/** An apply that records no types stores nothing for a null. So a required member without a key is null, if that is declared. */
-function addNulls(object: Plain, declared: Declared, depth = 0): void {
+/**
+ * Adds the required members that may have left neither a key nor a record: an empty mapping, such as a section of an INI
+ * file, and a null if no types are recorded. Returns whether the object then has all its required members.
+ */
+function addMissing(object: Plain, declared: Declared, isTyped: boolean, depth = 0): boolean {
   for (const name of declared.required()) {
     if (name in object) continue;
     const [member, folder] = [declared.member(name), {}];
-    if (member.has("null")) object[name] = null;
-    else if (depth < 8) addNulls(folder, member, depth + 1);
-    if (Object.keys(folder).length > 0) object[name] = folder;
+    if (member.has("null")) {
+      if (!isTyped) object[name] = null;
+    } else if (member.has("object") && depth < missingDepthMax && addMissing(folder, member, isTyped, depth + 1)) {
+      if (!declared.hasFallback(name) || Object.keys(folder).length > 0) object[name] = folder;
+    }
   }
+  return declared.required().every((name) => name in object || declared.hasFallback(name));
 }
 
 function mayEqual(member: Mapping | Leaf | undefined, constant: unknown): boolean {

@@ -7,6 +7,8 @@ export type JsonSchema = Readonly<Record<string, unknown>>;
 export const inputKeyword = "x-proa-input";
 /** Set if the schema converts a value of any other type, instead of rejecting it. */
 export const coercesKeyword = "x-proa-coerces";
+/** The members of an object that have a fallback. */
+export const fallbacksKeyword = "x-proa-fallbacks";
 const nonJsonTypes = ["bigint", "date", "undefined"];
 const scalarTypes = ["string", "number", "boolean", "null", ...nonJsonTypes];
 
@@ -82,7 +84,12 @@ function fromZodObjects(objects: readonly JsonSchema[]): JsonSchema {
   const members = () =>
     objects
       .flatMap(({ shape }) => Object.entries(shape as JsonSchema))
-      .map(([name, one]) => ({ name, schema: fromZod(one), isRequired: isRequiredByZod(one) }));
+      .map(([name, one]) => ({
+        name,
+        schema: fromZod(one),
+        isRequired: isRequiredByZod(one),
+        hasFallback: internalsOf(one).def["type"] === "catch",
+      }));
   return objectWith(members, rests.every((rest) => rest === false) ? false : rests.find(Boolean));
 }
 
@@ -114,6 +121,7 @@ const fromValibot = memoized((schema): JsonSchema => {
       name,
       schema: fromValibot(one),
       isRequired: !/optional|nullish/.test(String(one["type"])),
+      hasFallback: "fallback" in one,
     }));
   return objectWith(members, rest === undefined ? type !== "strict_object" && undefined : fromValibot(rest));
 });
@@ -122,6 +130,7 @@ interface Member {
   readonly name: string;
   readonly schema: JsonSchema;
   readonly isRequired: boolean;
+  readonly hasFallback: boolean;
 }
 
 /** The members are described on first use, because a schema may contain itself, or build its members without end. */
@@ -136,6 +145,9 @@ function objectWith(membersOf: () => readonly Member[], additionalProperties: un
     },
     get required() {
       return (members ??= membersOf()).flatMap(({ name, isRequired }) => (isRequired ? name : []));
+    },
+    get [fallbacksKeyword]() {
+      return (members ??= membersOf()).flatMap(({ name, hasFallback }) => (hasFallback ? name : []));
     },
   };
 }
