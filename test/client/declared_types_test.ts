@@ -75,6 +75,22 @@ test("a mapping without keys gets its fallback", () =>
       expect(await get(client, schema)).toEqual({ limits: { a: 1 } });
   }));
 
+test("a conversion of Valibot from any type gets the value that the text spells, or the read fails", () =>
+  withClient(async (client) => {
+    const flag = v.pipe(v.unknown(), v.toBoolean());
+    const schema = v.object({
+      a: flag,
+      b: v.optional(v.pipe(flag, v.boolean())),
+      c: v.pipe(v.any(), v.description("c"), v.toBoolean()),
+      d: v.pipe(v.unknown(), v.toNumber()),
+      e: v.pipe(v.unknown(), v.transform(String), v.toBoolean()),
+    });
+    await putTexts(client, { a: "false", b: "0", c: "false", d: "4", e: "any text" });
+    expect(await get(client, schema)).toEqual({ a: false, b: false, c: false, d: 4, e: true });
+    await client.put("app/a", "disabled");
+    expect((await rejection(get(client, schema))).message).toMatch(/app\/a: .*would coerce/);
+  }));
+
 test("text is converted at any depth of a schema that contains itself, or that has no end", () =>
   withClient(async (client) => {
     const cyclic: z.ZodType = z.object({

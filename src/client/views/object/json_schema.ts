@@ -104,6 +104,10 @@ function isRequiredByZod(schema: unknown): boolean {
 const fromValibot = memoized((schema): JsonSchema => {
   const { type, wrapped, entries, value, item, items, rest, options, literal, getter } = schema as JsonSchema;
   if (scalarTypes.includes(String(type))) return { type };
+  if (type === "unknown" || type === "any") {
+    const target = /^to_(string|number|boolean|bigint|date)$/.exec(String(valibotStepsOf(schema)[1]?.["type"]));
+    return target === null ? {} : { type: target[1], [coercesKeyword]: true };
+  }
   if (type === "literal") return { const: literal };
   if (type === "picklist" || type === "enum") return { enum: options };
   if (type === "nullable" || type === "nullish") return { anyOf: [fromValibot(wrapped), { type: "null" }] };
@@ -125,6 +129,13 @@ const fromValibot = memoized((schema): JsonSchema => {
     }));
   return objectWith(members, rest === undefined ? type !== "strict_object" && undefined : fromValibot(rest));
 });
+
+/** The steps of a pipe that see the value, with nested pipes flattened. */
+function valibotStepsOf(schema: unknown): readonly JsonSchema[] {
+  const step = schema as JsonSchema;
+  if (step["kind"] === "metadata") return [];
+  return "pipe" in step ? listOf(step["pipe"]).flatMap(valibotStepsOf) : [step];
+}
 
 interface Member {
   readonly name: string;
