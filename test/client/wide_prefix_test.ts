@@ -61,3 +61,20 @@ test("a grant rejects such a prefix, but the prefix revokes a permission that wa
     }
     expect((await admin.roles()).roles.slice(1)).toEqual([{ name: "app", rights: [] }]);
   }));
+
+test("the permissions of a role that was read can be granted and revoked", () =>
+  withSingleNode(async ({ endpoint }) => {
+    using client = connect({ endpoints: [endpoint] });
+    const { admin } = client;
+    const access = "read";
+    const ranges = [{ start: "" }, { prefix: "app/" }, { start: "web", end: "wec" }, { start: "a", end: "c" }];
+    const { rights } = await admin.addRole({ name: "a", rights: ranges.map((range) => ({ access, ...range })) });
+    expect(rights.flatMap((right) => right.prefix ?? []).toSorted()).toEqual(["", "app/", "web"]);
+    expect((await admin.addRole({ name: "b", rights })).rights).toEqual(rights);
+    const revoke = rights.map(({ access: _, ...range }) => range);
+    expect((await admin.changeRole("b", { revoke })).rights).toEqual([]);
+    for (const range of [{ start: "web" }, { start: "a", end: "b" }, { end: "wec" }]) {
+      const grant = [{ access, prefix: "web", ...range }];
+      expect((await rejection(admin.changeRole("b", { grant }))).message).toContain("exactly one key, prefix or range");
+    }
+  }));

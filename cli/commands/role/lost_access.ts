@@ -7,12 +7,14 @@ import { rightJson, rightOf } from "../../../src/service/access/rules_json.ts";
 
 type Grants = NonNullable<Json<"roleChange">["grant"]>;
 
+const textOf = (right: Grants[number]): string => JSON.stringify(rightJson(rightOf(right)));
+
 /** Throws PRECONDITION_FAILED if one of `grants` would replace another access of the role. None is `readwrite`. */
 export function rejectLostAccess({ name, rights }: Json<"role">, grants: Grants): void {
   for (const grant of grants) {
-    const granted = JSON.stringify(rightJson(rightOf(grant)));
+    const granted = textOf(grant);
     const lost = rights.find(
-      (right) => right.access !== grant.access && JSON.stringify({ ...right, access: grant.access }) === granted,
+      (right) => right.access !== grant.access && textOf({ ...right, access: grant.access }) === granted,
     );
     if (lost === undefined) continue;
     const [access, keys] = permissionCells(lost);

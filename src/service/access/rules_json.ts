@@ -5,7 +5,7 @@ import { invalidRequestTo } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/bytes/key_order.ts";
 import { defaultSpace, keyBytesMax, type KeyRange, type Right } from "../../wire/mod.ts";
 import type { Json } from "../../api/types.ts";
-import { rejectWidePrefix } from "../../api/wide_prefix.ts";
+import { acceptedPrefixJson, rejectWidePrefix } from "../../api/wide_prefix.ts";
 
 type RequestedRight = NonNullable<Json<"newRole">["rights"]>[number];
 type RightJson = Json<"role">["rights"][number];
@@ -27,7 +27,8 @@ export function rangeOf(body: Omit<RequestedRight, "access">): KeyRange {
     return found === null ? null : new Uint8Array(found);
   };
   const [key, prefix, start, end] = [bytes("key"), bytes("prefix"), bytes("start"), bytes("end")];
-  if ([key !== null, prefix !== null, start !== null || end !== null].filter(Boolean).length !== 1)
+  const repeatsPrefix = prefix !== null && start !== null && isSame(start, prefix) && isPrefix(start, end);
+  if ([key !== null, prefix !== null, !repeatsPrefix && (start ?? end) !== null].filter(Boolean).length !== 1)
     throw invalid("it needs exactly one key, prefix or range");
   if (key?.length === 0) throw invalid("the key is empty");
   if (key !== null) return { start: key, end: successor(key) };
@@ -44,7 +45,8 @@ export function rightOf({ access, space = defaultSpace, ...range }: RequestedRig
 /** Like {@link rightOf}, for a new permission. An existing permission can be revoked by any prefix. */
 export function grantedRightOf(requested: RequestedRight): Right {
   const right = rightOf(requested);
-  if ((requested.prefix ?? requested.prefix_b64) !== undefined) rejectWidePrefix("grant the permission", right.start);
+  const has = (name: "prefix" | "start"): boolean => (requested[name] ?? requested[`${name}_b64`]) !== undefined;
+  if (has("prefix") && !has("start")) rejectWidePrefix("grant the permission", right.start);
   return right;
 }
 
@@ -54,8 +56,7 @@ export function rightJson({ space, access, start, end }: Right): RightJson {
 
 function rangeJson(start: Uint8Array, end: Uint8Array | null): Omit<RightJson, "space" | "access"> {
   if (end !== null && isSame(end, successor(start))) return jsonBytes("key", start);
-  const last = prefixEnd(start);
-  if (last === null ? end === null : end !== null && isSame(end, last)) return jsonBytes("prefix", start);
+  if (isPrefix(start, end)) return jsonBytes("prefix", start);
   return { ...jsonBytes("start", start), ...(end !== null && jsonBytes("end", end)) };
 }
 
@@ -65,7 +66,18 @@ export function userJson({ name, roles, digest }: User): Json<"user"> {
 
 export function roleJson(name: string, rights: readonly Right[]): Json<"role"> {
   if (name === "root") return { name, rights: [{ space: "*", access: "readwrite", prefix: "" }] };
-  return { name, rights: rights.map(rightJson) };
+  return { name, rights: rights.map(grantableJson) };
+}
+
+/** A prefix that a grant would reject comes with its range, so that a role that was read can be written again. */
+function grantableJson(right: Right): RightJson {
+  const json = rightJson(right);
+  return "prefix" in json || "prefix_b64" in json ? { ...json, ...acceptedPrefixJson(right.start) } : json;
+}
+
+function isPrefix(start: Uint8Array, end: Uint8Array | null): boolean {
+  const last = prefixEnd(start);
+  return last === null ? end === null : end !== null && isSame(end, last);
 }
 
 function isSame(a: Uint8Array, b: Uint8Array): boolean {
