@@ -75,6 +75,24 @@ test("a mapping without keys gets its fallback", () =>
       expect(await get(client, schema)).toEqual({ limits: { a: 1 } });
   }));
 
+test("a coercion with a fallback gives the fallback for a value that spells no declared type", () =>
+  withClient(async (client) => {
+    const port = z.coerce.number();
+    const schemas = [
+      z.object({ port: port.catch(80) }),
+      z.object({ port: port.nullable().catch(80).optional() }),
+      z.object({ port }).catch({ port: 80 }),
+      v.object({ port: v.fallback(v.pipe(v.unknown(), v.toNumber()), 80) }),
+    ];
+    for (const value of ["auto", " ", true, [1], { a: 1 }, "81"]) {
+      await client.apply("app/", { port: value });
+      for (const schema of schemas) expect(await get(client, schema)).toEqual({ port: value === "81" ? 81 : 80 });
+    }
+    await client.apply("app/", { on: "disabled" });
+    const neverFails = z.object({ on: z.coerce.boolean().catch(false) });
+    expect((await rejection(get(client, neverFails))).message).toContain("would coerce");
+  }));
+
 test("a conversion of Valibot from any type gets the value that the text spells, or the read fails", () =>
   withClient(async (client) => {
     const flag = v.pipe(v.unknown(), v.toBoolean());

@@ -4,7 +4,7 @@ import { isError } from "../../../lib/system_errors.ts";
 import type { Schema } from "../codec.ts";
 import {
   coercesKeyword,
-  fallbacksKeyword,
+  fallbackKeyword,
   inputKeyword,
   inputSchemaOf,
   type JsonSchema,
@@ -31,6 +31,8 @@ export class Declared {
     private readonly root: unknown,
     /** The branches of all unions and intersections at this position. */
     private readonly branches: readonly JsonSchema[],
+    /** Whether this position has a fallback for an invalid value, or only a position that contains it. */
+    private readonly fallback: "own" | "outer" | null = null,
     /** Why the schema's library could not declare the types. Only the root has it. */
     readonly failure: string | null = null,
   ) {
@@ -47,11 +49,25 @@ export class Declared {
     return bySchema.getOrInsertComputed(schema, () => {
       try {
         const root = inputSchemaOf(schema);
-        return new Declared(root, branchesOf(root, root));
+        return Declared.of(root, [root], null);
       } catch (error) {
-        return new Declared({}, [{}], isError(error) ? error.message : String(error)); // the standard names no type for it
+        return new Declared({}, [{}], null, isError(error) ? error.message : String(error)); // the standard names no type for it
       }
     });
+  }
+
+  private static of(root: unknown, schemas: readonly unknown[], outer: Declared | null): Declared {
+    const seen = new Set<JsonSchema>();
+    const branches = schemas.flatMap((schema) => branchesOf(schema, root, seen));
+    const hasOwn = seen.values().some((schema) => fallbackKeyword in schema);
+    return new Declared(root, branches, hasOwn ? "own" : outer?.fallback ? "outer" : null);
+  }
+
+  /** Whether a fallback replaces NaN or an object. A coercion to a boolean or a string never fails, so its fallback never applies. */
+  fallsBack(): boolean {
+    const neverFails = (one: JsonSchema) =>
+      one[coercesKeyword] === true && typesOf(one)?.some((type) => /boolean|string/.test(type));
+    return this.fallback !== null && !this.branches.some(neverFails);
   }
 
   has(type: string): boolean {
@@ -72,7 +88,7 @@ export class Declared {
   }
 
   hasFallback(name: string): boolean {
-    return this.branches.some((one) => listOf(one[fallbacksKeyword]).includes(name));
+    return this.member(name).fallback === "own";
   }
 
   /** Whether an object accepts members that it does not name. */
@@ -91,8 +107,8 @@ export class Declared {
   member(name: string | number): Declared {
     const isNamed = typeof name === "number" ? this.isTuple : this.named.has(name);
     return this.derived.getOrInsertComputed(isNamed ? `member ${name}` : typeof name, () => {
-      const members = this.branches.flatMap((branch) => branchesOf(memberOf(branch, name), this.root));
-      return new Declared(this.root, members);
+      const members = this.branches.map((branch) => memberOf(branch, name));
+      return Declared.of(this.root, members, this);
     });
   }
 
@@ -106,11 +122,11 @@ export class Declared {
     );
     if (fitting.length === 0) return this;
     const id = fitting.map((branch) => this.branches.indexOf(branch)).join();
-    return this.derived.getOrInsertComputed(id, () => new Declared(this.root, fitting));
+    return this.derived.getOrInsertComputed(id, () => new Declared(this.root, fitting, this.fallback));
   }
 }
 
-function branchesOf(schema: unknown, root: unknown, seen = new Set<unknown>()): readonly JsonSchema[] {
+function branchesOf(schema: unknown, root: unknown, seen: Set<JsonSchema>): readonly JsonSchema[] {
   if (schema === true) return [{}];
   if (!isRecord(schema) || seen.has(schema)) return [];
   seen.add(schema);

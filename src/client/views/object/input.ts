@@ -124,7 +124,8 @@ export class Input {
 
   /** `path` gives the start of the keys of the mapping, as `keyText`. */
   private objectOf(mapping: Mapping, union: Declared, path: () => string): Plain {
-    if (union.coerces && !union.has("object")) throw coercionError(Buffer.from(path(), "latin1").toString(), union);
+    if (union.coerces && !union.has("object") && !union.fallsBack())
+      throw coercionError(Buffer.from(path(), "latin1").toString(), union);
     const selectors = new Set<string>();
     const declared = union.narrowed((name, constant) => (selectors.add(name), mayEqual(mapping.get(name), constant)));
     const object: Plain = mapping.has("__proto__") ? { ["__proto__"]: null } : {}; // else an assignment sets the prototype

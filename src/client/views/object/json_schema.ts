@@ -7,8 +7,8 @@ export type JsonSchema = Readonly<Record<string, unknown>>;
 export const inputKeyword = "x-proa-input";
 /** Set if the schema converts a value of any other type, instead of rejecting it. */
 export const coercesKeyword = "x-proa-coerces";
-/** The members of an object that have a fallback. */
-export const fallbacksKeyword = "x-proa-fallbacks";
+/** Set if the schema replaces an invalid value, instead of rejecting it. */
+export const fallbackKeyword = "x-proa-fallback";
 const nonJsonTypes = ["bigint", "date", "undefined"];
 const scalarTypes = ["string", "number", "boolean", "null", ...nonJsonTypes];
 
@@ -52,6 +52,7 @@ const fromZod = memoized((schema): JsonSchema => {
   if (type === "nullable") return { anyOf: [fromZod(innerType), { type: "null" }] };
   if (type === "lazy") return deferred(() => fromZod((getter as () => unknown)()));
   if (type === "pipe") return fromZod(def["in"]);
+  if (type === "catch") return withFallback(fromZod(innerType));
   if (innerType !== undefined) return fromZod(innerType);
   if (type === "union") return { anyOf: listOf(options).map(fromZod) };
   if (type === "array") return { type, items: fromZod(element) };
@@ -84,12 +85,7 @@ function fromZodObjects(objects: readonly JsonSchema[]): JsonSchema {
   const members = () =>
     objects
       .flatMap(({ shape }) => Object.entries(shape as JsonSchema))
-      .map(([name, one]) => ({
-        name,
-        schema: fromZod(one),
-        isRequired: isRequiredByZod(one),
-        hasFallback: internalsOf(one).def["type"] === "catch",
-      }));
+      .map(([name, one]) => ({ name, schema: fromZod(one), isRequired: isRequiredByZod(one) }));
   return objectWith(members, rests.every((rest) => rest === false) ? false : rests.find(Boolean));
 }
 
@@ -101,7 +97,11 @@ function isRequiredByZod(schema: unknown): boolean {
 }
 
 /** Valibot has its converter in another package, but its schemas are public data. A pipe has the fields of its first step. */
-const fromValibot = memoized((schema): JsonSchema => {
+const fromValibot = memoized((schema) =>
+  "fallback" in schema ? withFallback(valibotTypes(schema)) : valibotTypes(schema),
+);
+
+function valibotTypes(schema: object): JsonSchema {
   const { type, wrapped, entries, value, item, items, rest, options, literal, getter } = schema as JsonSchema;
   if (scalarTypes.includes(String(type))) return { type };
   if (type === "unknown" || type === "any") {
@@ -125,10 +125,9 @@ const fromValibot = memoized((schema): JsonSchema => {
       name,
       schema: fromValibot(one),
       isRequired: !/optional|nullish/.test(String(one["type"])),
-      hasFallback: "fallback" in one,
     }));
   return objectWith(members, rest === undefined ? type !== "strict_object" && undefined : fromValibot(rest));
-});
+}
 
 /** The steps of a pipe that see the value, with nested pipes flattened. */
 function valibotStepsOf(schema: unknown): readonly JsonSchema[] {
@@ -141,7 +140,6 @@ interface Member {
   readonly name: string;
   readonly schema: JsonSchema;
   readonly isRequired: boolean;
-  readonly hasFallback: boolean;
 }
 
 /** The members are described on first use, because a schema may contain itself, or build its members without end. */
@@ -157,10 +155,12 @@ function objectWith(membersOf: () => readonly Member[], additionalProperties: un
     get required() {
       return (members ??= membersOf()).flatMap(({ name, isRequired }) => (isRequired ? name : []));
     },
-    get [fallbacksKeyword]() {
-      return (members ??= membersOf()).flatMap(({ name, hasFallback }) => (hasFallback ? name : []));
-    },
   };
+}
+
+/** A spread would evaluate the deferred parts. */
+function withFallback(schema: JsonSchema): JsonSchema {
+  return Object.defineProperties({ [fallbackKeyword]: true }, Object.getOwnPropertyDescriptors(schema));
 }
 
 function deferred(describe: () => JsonSchema): JsonSchema {

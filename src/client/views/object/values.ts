@@ -17,7 +17,7 @@ class Untyped {
   constructor(readonly text: string) {}
 }
 
-/** Throws a {@link ValidationError} if the schema would coerce a value that spells no declared type. */
+/** Throws a {@link ValidationError} if the schema would coerce a value that spells no declared type, and no fallback applies. */
 export function valueFor(leaf: Leaf, declared: Declared): unknown {
   const value = leafValue(
     leaf,
@@ -47,6 +47,7 @@ function checked(value: unknown, declared: Declared, source: Source, spelling?: 
   const text = value instanceof Spelling ? value.text : isScalar ? (spelling ?? String(value)) : null;
   const other = text === null ? undefined : converted(text, declared, { ...source, isUntyped: true });
   if (other !== undefined && isDeclared(other, declared)) return other;
+  if (declared.fallsBack()) return NaN; // the value itself might be coerced, as a blank is to 0
   throw coercionError(source.key, declared);
 }
 
