@@ -5,7 +5,7 @@ import { isError } from "../../lib/system_errors.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { distinctiveLengthMin, quotedValuesOf, withoutValues } from "./quoted_values.ts";
-import { comparableText, Unseen } from "./unseen.ts";
+import { firstDifference, Unseen } from "./unseen.ts";
 
 /** The part of the Standard Schema interface that proa uses. Schemas of zod, Valibot and ArkType implement it. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -75,7 +75,7 @@ export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefin
     if (result.issues === undefined) return result.value;
     throw new ValidationError(key, result.issues.map((issue) => issueText(issue, value)).join("; "));
   };
-  const encode = async (key: Uint8Array, input: Input): Promise<Encoded<Output>> => {
+  const encode = async (key: Uint8Array, input: unknown): Promise<Encoded<Output>> => {
     const text = jsonText(key, input);
     return { text, value: await parse(key, text) };
   };
@@ -90,11 +90,17 @@ export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefin
       return {
         value: unseen.value as Output,
         async encode(next) {
-          const { text: plain, value } = await encode(key, next);
-          const text = convert(key, () => unseen.textOf(next));
-          if (text === plain || comparableText(await parse(key, text)) === comparableText(value))
-            return { text, value };
-          throw new ValidationError(key, "the update omits stored fields that the schema reads but does not return");
+          const { json, unchangedPaths } = convert(key, () => unseen.restore(next));
+          const encoded = await encode(key, json);
+          // A transform may read a dropped field, which would then override the change.
+          const bare = jsonText(key, unseen.restore(next, { restoresDropped: false }).json);
+          const path =
+            bare === encoded.text ? null : firstDifference(await parse(key, bare), encoded.value, unchangedPaths);
+          if (path === null) return encoded;
+          throw new ValidationError(
+            key,
+            `${path || "the value"}: the schema derives it from stored fields that it does not return; replace the value with put`,
+          );
         },
       };
     },

@@ -131,9 +131,9 @@ export class View<Output, Input = Output> {
   }
 
   /**
-   * Changes a value atomically and returns the result. `change` runs again after a conflict. The key keeps its lease. JSON keeps
-   * the digits of large integers, and the fields that the schema drops from each object that `change` returns, moves or spreads.
-   * If such a part might be lost, the update rejects with a {@link ValidationError}.
+   * Changes a value atomically and returns the result. `change` runs again after a conflict. The key keeps its lease. A JSON
+   * object or array that `change` leaves untouched is written as it was stored, and so is each unchanged member of an object that
+   * `change` modifies or spreads. If a hidden field or a digit might be lost, the update rejects with a {@link ValidationError}.
    */
   async update(
     key: string,

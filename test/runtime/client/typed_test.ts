@@ -160,10 +160,11 @@ test("an update keeps the fields and digits that its function has not seen, or r
       [Pair, pair, ({ a, b }) => ({ a: { port: b.port }, b: { port: a.port } }), rejected],
       [Pair, pair, (both) => ({ ...both, a: setPort(both.a) }), pair.replace("1", "2")],
       [undefined, `{"a":[${id}],"b":[]}`, ({ a, b }) => ({ a: b, b: a }), `{"a":[],"b":[${id}]}`],
-      [z.object({ id: z.coerce.string() }), `{"id":${id}}`, (value) => value, rejected],
-      [Ports.transform((ports) => ports.toReversed()), list, (ports) => ports, rejected],
+      [z.object({ id: z.coerce.string() }), `{"id":${id}}`, (value) => ({ ...value }), `{"id":${id}}`],
+      [Ports.transform((ports) => ports.toReversed()), list, (ports) => ports, list],
+      [Ports.transform((ports) => ports.toReversed()), list, (ports) => ports.map(setPort), rejected],
       [Port, '{"port":1,"tls":true,"a":0}', (value) => (delete value.tls, value), '{"port":1,"a":0}'],
-      [Nested, '{"db":{"port":1,"a":0}}', (value) => value, '{"db":{"port":1,"a":0},"replicas":1}'],
+      [Nested, '{"db":{"port":1,"a":0}}', (value) => ({ ...value }), '{"db":{"port":1,"a":0},"replicas":1}'],
       [undefined, `{"port":1,"id":${id},"ratio":0.${id}1}`, setPort, `{"port":2,"id":${id},"ratio":0.${id}1}`],
       [undefined, `{"port":${id}}`, setPort, '{"port":2}'],
       [undefined, `[${id}]`, (ids) => [1, ...ids], `[1,${id}]`],
@@ -173,7 +174,7 @@ test("an update keeps the fields and digits that its function has not seen, or r
       [Ports, list, (ports) => ports.map(setPort), '[{"port":2,"owner":"ada"},{"port":2}]'],
       [undefined, `[{"id":${id}}]`, (all) => all.map(setPort), `[{"id":${id},"port":2}]`],
       [undefined, `[${id},9007199254740992]`, (ids) => ids.slice(1), rejected],
-      [undefined, "[1e20,100000000000000000001]", (ids) => ids, rejected],
+      [undefined, "[1e20,100000000000000000001]", (ids) => ids.toReversed(), rejected],
       [Renamed, '{"old":1}', setPort, rejected],
     ]) {
       await client.put("k", stored);
@@ -181,6 +182,47 @@ test("an update keeps the fields and digits that its function has not seen, or r
       expect(outcome).toContain(expected === rejected ? "Invalid value of k" : "succeeded");
       expect((await client.get("k"))?.text).toBe(expected ?? stored);
     }
+  }));
+
+test("an update writes the parts that it has not changed as they were stored", () =>
+  withClients("root", async (client) => {
+    const Dated = z.object({ at: z.coerce.date(), done: z.boolean().optional() });
+    const dated = (day) => `{"x":${day},"at":"2024-01-0${day}"}`;
+    const parts = [
+      ['"solar"', z.enum(["light", "dark"]).optional().catch(undefined)],
+      ['"auto"', z.number().catch(80)],
+      [dated(1), Dated],
+      ["[1234567890123456789,1234567890123456790]", z.unknown()],
+      ["1.0", z.number()],
+      ["5", z.number().transform((seconds) => 1000 * seconds)],
+      ['"5"', z.coerce.bigint()],
+      ['["b","a"]', z.array(z.string()).transform((names) => new Set(names))],
+      ['{"old":1}', z.strictObject({ old: z.number() }).transform(({ old }) => ({ port: old }))],
+      ["{}", z.object({ id: z.string().default(() => crypto.randomUUID()) })],
+    ];
+    const updated = async (schema, stored, change) => {
+      await client.put("k", stored);
+      const outcome = await failure(client.json(schema).update("k", change));
+      return outcome.includes("succeeded") ? (await client.get("k"))?.text : outcome;
+    };
+    for (const [text, part] of parts)
+      for (const change of [(value) => ({ ...value, n: 2 }), (value) => Object.assign(value, { n: 2 })])
+        for (const rest of ["", ',"z":0']) {
+          const stored = `{"part":${text},"n":1${rest}}`;
+          const schema = z.object({ part, n: z.number() });
+          expect(await updated(schema, stored, change)).toBe(stored.replace('"n":1', '"n":2'));
+        }
+    const list = `[${dated(1)},${dated(2)}]`;
+    const finish = (all) => all.map((one) => ({ ...one, done: true }));
+    expect(await updated(z.array(Dated), list, finish)).toBe(list.replaceAll("}", ',"done":true}'));
+    expect(await updated(Dated, dated(1), (one) => (one.at.setTime(0), one))).toContain('"x":1,"at":"1970');
+    expect(await updated(z.array(z.object({})), list, (all) => all.reverse())).toBe(`[${dated(2)},${dated(1)}]`);
+    const Themed = z.object({ a: z.object({ theme: parts[0][1] }) });
+    const themed = '{"a":{"theme":"solar"}}';
+    expect(await updated(Themed, themed, ({ a }) => ({ a: { ...a, theme: "dark" } }))).toBe('{"a":{"theme":"dark"}}');
+    expect(await updated(Themed, themed, () => ({ a: {} }))).toMatch(/a\.theme: .*\{ \.\.\.object \}/);
+    const shorten = ({ ids }) => ({ ids: ids.slice(1) });
+    expect(await updated(undefined, `{"ids":${parts[3][0]}}`, shorten)).toMatch(/ids\.0: .*as strings/);
   }));
 
 test("concurrent updates and increments are each applied once, and keep the lease", () =>
