@@ -73,7 +73,7 @@ export function revisionOf({
   ifRevision,
 }: {
   readonly ifAbsent?: boolean;
-  readonly ifRevision?: number;
+  readonly ifRevision?: number | undefined;
 }): number | null {
   if (ifRevision === undefined) return ifAbsent === true ? 0 : null;
   if (ifAbsent === true) throw invalidCall("Cannot write: ifAbsent and ifRevision are mutually exclusive");

@@ -86,12 +86,14 @@ export interface ReadOptions extends CallOptions {
   readonly at?: Date | string | undefined;
 }
 
-/** The precondition of a write. A condition that is present but undefined is rejected. */
+/** The precondition of a write. An undefined condition is rejected, unless another one remains. */
 export type Condition =
   /** Only if the key does not exist. */
   | { readonly ifAbsent: true; readonly ifRevision?: never }
   /** Only if the latest put of the key was at this revision (the `modRevision` of a `KeyValue`). */
-  | { readonly ifRevision: number; readonly ifAbsent?: never };
+  | { readonly ifRevision: number; readonly ifAbsent?: never }
+  /** Whichever of the two is set, as in `{ ifAbsent: seen === null, ifRevision: seen?.modRevision }`. */
+  | { readonly ifAbsent: boolean; readonly ifRevision: number | undefined };
 
 /**
  * Lease options of a put. The key is deleted when its lease ends. A put without either option detaches the key from its

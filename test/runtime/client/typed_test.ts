@@ -225,6 +225,17 @@ test("an update writes the parts that it has not changed as they were stored", (
     expect(await updated(undefined, `{"ids":${parts[3][0]}}`, shorten)).toMatch(/ids\.0: .*as strings/);
   }));
 
+test("a put accepts an undefined condition beside one that is set", () =>
+  withClients("root", async (client) => {
+    const put = async (seen) => client.put("k", "1", { ifAbsent: seen === null, ifRevision: seen?.modRevision });
+    for (let round = 0; round < 2; round++) {
+      const seen = await client.get("k");
+      expect([(await put(seen)).ok, (await put(seen)).ok]).toEqual([true, false]);
+    }
+    expect(await failure(put(undefined))).toContain("would have no condition");
+    expect(await failure(client.delete("k", { ifAbsent: true, ifRevision: undefined }))).toContain("ifAbsent");
+  }));
+
 test("concurrent updates and increments are each applied once, and keep the lease", () =>
   withClients("writer", async (client, other) => {
     const { lease } = await client.put("app/n", "0", { ttlMs: 600_000 });
