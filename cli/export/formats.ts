@@ -5,6 +5,7 @@ import { twinReason, twinsOf } from "./twin_names.ts";
 import { yamlText } from "./yaml_text.ts";
 import { isSkippedName } from "../import/directory.ts";
 import { documentBytesMax } from "../import/documents.ts";
+import { envName } from "../import/env_pairs.ts";
 import { markComment, markedJsonName, marksFileName } from "../import/lease_marks.ts";
 import { depthMax } from "../import/tree.ts";
 import { escapeBytes, escapeControls } from "../output/escape.ts";
@@ -30,7 +31,6 @@ export interface ExportItem {
 
 /** The exported prefix, and the types of its keys. */
 type Recorded = Omit<TypedKeys, "items">;
-type Naming = { readonly keepCase: boolean };
 type Tree = Map<string, Tree | null>;
 
 const nothingRecorded: Recorded = { prefix: new Uint8Array(0), types: new Map() };
@@ -40,9 +40,8 @@ export function exportText(
   items: readonly ExportItem[],
   format: "json" | "yaml" | "env",
   recorded = nothingRecorded,
-  naming: Naming = { keepCase: false },
 ): string {
-  if (format === "env") return envText(items, naming);
+  if (format === "env") return envText(items);
   try {
     const document = documentOfItems(items, recorded);
     const text = format === "yaml" ? yamlText(document) + commentsOf(items) : markedJson(items, document);
@@ -151,13 +150,17 @@ function markedJson(items: readonly ExportItem[], document: Mapping): string {
   });
 }
 
-/** Each key gets the name that `proa run` gives it. */
-function envText(items: readonly ExportItem[], naming: Naming): string {
+/**
+ * If every key is a variable name already, the names stay as they are, so an import restores them. Otherwise all keys get the
+ * names of `proa run`. A key with a lease comes and goes, so it does not rename the others.
+ */
+function envText(all: readonly ExportItem[]): string {
+  const items = all.filter(({ key, value }) => value.length > 0 || key.at(-1) !== 0x2f); // without the marks of folders
+  const keepsNames = items.every((item) => item.isMarked === true || envName.test(nameOf(item)));
   const named = new Map<string, ExportItem>();
   for (const item of items) {
     const given = nameOf(item);
-    if (item.value.length === 0 && item.key.at(-1) === 0x2f) continue; // marks a folder
-    const name = variableNameOf(given, naming);
+    const name = keepsNames && envName.test(given) ? given : variableNameOf(given);
     if (name !== given && item.isOptional === true) throw cannotExport(item, "its lease cannot name a variable");
     if (name === "") throw cannotExport(item, "no name is left without the prefix");
     if (name !== given && isReservedVariable(name)) throw cannotExport(item, `the variable ${name} is reserved`);

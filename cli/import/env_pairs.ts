@@ -7,6 +7,7 @@ import { curlyQuoteError } from "../input/curly_quotes.ts";
 import { windowsPath } from "../input/escaped_field.ts";
 import type { Line } from "../input/line_reader.ts";
 
+export const envName = /^[A-Za-z_][A-Za-z0-9_.-]*$/;
 const assignment = /^\s*(?:export\s+)?(\w[\w.-]*)\s*=([ \t]*)(.*)$/s;
 
 /** The maximum length of a quoted value, over all its lines. Characters. */

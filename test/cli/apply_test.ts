@@ -272,7 +272,7 @@ test("an unquoted blank of .env or INI replaces no stored value, but empty quote
         expect(await proa("proa kv ls --values")).toBe("app/a\t2\napp/new\t\napp/none\t\napp/pw\t\n");
       }
     }
-    const exported = await proa("proa kv export --prefix app/ --format env --keep-case -q");
+    const exported = await proa("proa kv export --prefix app/ --format env -q");
     await reset();
     expect(await proa("proa kv import --prefix app/ --if-absent", "pw=\n")).not.toContain("exit");
     for (const verb of ["apply", "import"])

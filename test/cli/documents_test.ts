@@ -97,13 +97,18 @@ test("an export names the key that JSON cannot hold", () =>
     expect(await proa("proa kv export --prefix app/ --format yaml")).toBe("---\nlimits: [1, .inf]\n");
   }));
 
-test("an export as .env names keys as proa run does, unless a name is taken or reserved", () =>
+test("an export as .env keeps all names, or names all keys as proa run does", () =>
   withScene(async ({ client, proa }) => {
     const env = () => proa("proa kv export --prefix app/ --format env -q");
-    for (const [name, value] of Object.entries({ "db/": "", "db/host": "a", "http.port": "80" }))
+    for (const [name, value] of Object.entries({ "db/": "", "http.port": "80", proxy: "a", PROXY: "b" }))
       await client.put(`app/${name}`, value);
-    expect(await env()).toBe("DB_HOST=a\nHTTP_PORT=80\n");
-    expect(await proa("proa kv export --prefix app/ --format env --keep-case -q")).toBe("db_host=a\nhttp_port=80\n");
+    const flat = "PROXY=b\nhttp.port=80\nproxy=a\n";
+    expect(await env()).toBe(flat);
+    await proa("proa put app/workers/one up --ttl 1h");
+    expect(await env()).toStartWith(flat);
+    for (const name of ["workers/one", "PROXY"]) await client.delete(`app/${name}`);
+    await client.put("app/db/host", "a");
+    expect(await env()).toBe("DB_HOST=a\nHTTP_PORT=80\nPROXY=a\n");
     for (const [name, problem] of [
       ["DB_HOST", "app/DB_HOST also gives DB_HOST"],
       ["ld/preload", "LD_PRELOAD is reserved"],

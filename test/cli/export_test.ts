@@ -40,7 +40,7 @@ test("a key with a lease that the format cannot hold fails the export, unless it
     await client.put("web/a", "1", { ttlMs: 600_000 });
     const { id } = await client.lease.grant({ ttlMs: 600_000, id: 0xabcdef012 });
     await client.put(`web/eu/${id.toString(16)}`, "10.0.0.1:80", { lease: id });
-    expect(await env()).toMatchObject({ status: 0, stdout: expect.stringContaining("A=1") });
+    expect(await env()).toMatchObject({ status: 0, stdout: expect.stringContaining("a=1") });
     await client.put("web/eu/c", "\0", { ttlMs: 600_000 });
     expect(await env()).toMatchObject({ status: 2, stdout: "", stderr: expect.stringContaining("eu/c") });
   }));
@@ -86,7 +86,7 @@ test("a key with a lease is skipped from every source, and is not deleted, unles
       '[{"Key":"claim","Flags":0,"Value":"MQ==","Session":"adf4"},{"Key":"port","Flags":0,"Value":"MQ=="}]',
     ];
     for (const format of ["jsonl", "json", "yaml", "env"])
-      inputs.push((await kv(["export", "--prefix", "app/", "--format", format, "--keep-case"])).stdout);
+      inputs.push((await kv(["export", "--prefix", "app/", "--format", format])).stdout);
     for (const [at, input] of inputs.entries()) {
       for (const words of [["import"], ["import", "--delete"], ["apply", "-"]]) {
         const prefix = `${at}${words.join("")}/`;

@@ -105,7 +105,7 @@ test("exports go to descriptors and pipes without replacing them, and a failed e
         (trap '' XFSZ; ulimit -f 4; for to in new/ empty log.jsonl; do p kv export $to --prefix a/ 2>&1 | grep -o EFBIG; done)
         ls -A . empty; cat log.jsonl`;
     expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split(/\n+/).join(" ")).toBe(
-      "first X=1 X=1 -rw------- 1 EFBIG EFBIG EFBIG .: empty log.jsonl pipe saved empty: first X=1 ",
+      "first x=1 x=1 -rw------- 1 EFBIG EFBIG EFBIG .: empty log.jsonl pipe saved empty: first x=1 ",
     );
   }));
 

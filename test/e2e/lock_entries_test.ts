@@ -130,7 +130,7 @@ lockTest("an export omits the keys of locks, and reports leases that its format 
     expect(said).toContain(`omitted ${allEntries - candidates + 1} keys of locks`);
     expect(said.includes(`${1 + candidates} keys have a lease`)).toBe(path !== "a.jsonl");
   }
-  expect(await proa("proa kv export --prefix jobs/ --format env -q")).toBe("PLAIN=1\n");
+  expect(await proa("proa kv export --prefix jobs/ --format env -q")).toBe("plain=1\n");
   await client.deleteRange({});
   for (const prefix of ["/proa/lock/o", "jobs/lo", "jobs/service/694d"]) {
     const said = await proa(
@@ -286,9 +286,7 @@ test("no format imports a key that is named by its lease, even into a store that
       expect(await proa("proa get new/audit/abcdef01234 --space copy")).toBe("kept\n\n");
     }
     for (const format of ["env", "json", "yaml"]) {
-      const text = await proa(
-        `proa kv export --prefix app/ab --allow-unseparated-prefix --format ${format} --keep-case -q`,
-      );
+      const text = await proa(`proa kv export --prefix app/ab --allow-unseparated-prefix --format ${format} -q`);
       expect(text).toContain("web1.example.org");
       expect(await proa("proa kv import --prefix new/ --space copy", text)).toContain("imported 0 keys");
       if (format === "json") expect(JSON.parse(text)).toEqual({ cdef01234: "web1.example.org" });

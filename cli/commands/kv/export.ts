@@ -35,7 +35,7 @@ type Format = "jsonl" | "json" | "yaml" | "env" | "dir";
 export async function exportKeys(typed: RequestOf<"kv export">, context: Context): Promise<void> {
   const request = keyOrPrefix(typed, "export");
   const prefix = parseBound({ text: request.prefix ?? "", encoding: request.keyEncoding, verb: "export" });
-  const { path: givenPath = "-", keepCase } = request;
+  const { path: givenPath = "-" } = request;
   const path = namesStdout(givenPath) ? "-" : givenPath;
   const format = request.format ?? formatOfPath(path);
   // These formats strip the prefix, so they treat it as a folder.
@@ -69,7 +69,7 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const scan = { items: withoutLocks(), prefix, revision, types };
   const { keys, omitted } = await (format === "jsonl"
     ? writeLines(scan, write)
-    : writeDocument(scan, { format, path, keepCase }, write, context));
+    : writeDocument(scan, { format, path }, write, context));
   if (file instanceof AtomicFile) file.commit();
   else file?.close();
   const counts = { locks: locks + omitted || undefined, unleased: leased - omitted || undefined };
@@ -118,11 +118,7 @@ function formatOfPath(path: string): Format {
 
 async function writeDocument(
   { items, prefix, types }: Scan,
-  {
-    format,
-    path,
-    keepCase,
-  }: { readonly format: Exclude<Format, "jsonl">; readonly path: string; readonly keepCase: boolean },
+  { format, path }: { readonly format: Exclude<Format, "jsonl">; readonly path: string },
   write: (text: string) => void,
   { runtime }: Context,
 ): Promise<Written> {
@@ -145,7 +141,7 @@ async function writeDocument(
   const recorded = format === "json" || format === "yaml" ? { prefix, types: await types() } : undefined;
   const writeOnly = (selected: readonly ExportItem[]): Written => {
     if (format === "dir") exportDirectory(selected, path);
-    else write(exportText(selected, format, recorded, { keepCase }));
+    else write(exportText(selected, format, recorded));
     return { keys: selected.length, omitted: count - selected.length };
   };
   // A key that is named by its lease may be the candidate of an election, which must not prevent the export.

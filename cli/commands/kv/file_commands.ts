@@ -31,7 +31,6 @@ const exportKeys = command({
     rev: option("revision", integer(1), "the keys as they were at this revision"),
     keyEncoding,
     allowUnseparatedPrefix,
-    keepCase: flag("in the format env, do not convert names to upper case"),
     ignoreMissing: flag("write an empty export if no key has the prefix"),
   },
   examples: [

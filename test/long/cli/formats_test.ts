@@ -4,6 +4,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { exportDirectory, exportText, type ExportItem } from "../../../cli/export/formats.ts";
+import { envName } from "../../../cli/import/env_pairs.ts";
 import { directorySource } from "../../../cli/import/directory.ts";
 import { sourceOf } from "../../../cli/import/source.ts";
 import { readTextChunks } from "../../../cli/input/text_chunks.ts";
@@ -160,7 +161,7 @@ for (const format of ["json", "yaml", "env", "dir"] as const) {
         const path = join(directory, String(seed));
         try {
           if (format === "dir") exportDirectory(items, path);
-          else writeFileSync(path, exportText(items, format, undefined, { keepCase: true }));
+          else writeFileSync(path, exportText(items, format));
         } catch (error) {
           const isNamed = items.some(({ key }) => String(error).includes(`export ${escapeBytes(key)} in this format`));
           if (!isNamed) throw error;
@@ -181,7 +182,7 @@ for (const format of ["json", "yaml", "env", "dir"] as const) {
 
 /** The reference lists these exceptions: the mark of a folder, and a name that `.env` lacks. */
 function keepsItsKey(format: string, { name, value }: ExportItem): boolean {
-  if (format === "env") return /^[A-Za-z_]\w*$/.test(Buffer.from(name).toString());
+  if (format === "env") return envName.test(Buffer.from(name).toString());
   return format === "dir" || value.length > 0 || name.at(-1) !== 0x2f;
 }
 

@@ -87,7 +87,7 @@ async function listing(client: Client): Promise<readonly Key[]> {
 
 /** `.env` renames a key that is no variable, and a document has no member for the mark of a folder. */
 function keepsItsName(format: string, [name, value, lease = 0]: Key): boolean {
-  if (format === "env") return lease !== 0 || /^[A-Za-z_]\w*$/.test(name);
+  if (format === "env") return lease !== 0 || /^[A-Za-z_][\w.-]*$/.test(name);
   return !["json", "yaml"].includes(format) || value !== "" || !`/${name}`.endsWith("/");
 }
 
@@ -99,7 +99,7 @@ for (const format of ["jsonl", "json", "yaml", "env", "dir"]) {
     );
     const path = `saved.${format}`;
     rmSync(join(cwd, path), { recursive: true, force: true });
-    const said = await proa(`proa kv export --prefix app/ --format ${format} ${path} --keep-case --ignore-missing`);
+    const said = await proa(`proa kv export --prefix app/ --format ${format} ${path} --ignore-missing`);
     // Only jsonl must be able to hold every key.
     if (format !== "jsonl" && /app\/.*exit \d+$/s.test(said)) return expect(existsSync(join(cwd, path))).toBe(false);
     const kept = before.filter(([, , lease]) => lease === 0); // an import skips registrations
