@@ -1,7 +1,7 @@
 /** Decides whether an export may replace a file, which may be the only copy of a backup or a key. */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
-import { formatOfFileName, isJson } from "../import/detection.ts";
-import { isAssignment } from "../import/env_pairs.ts";
+import { formatOfFileName } from "../import/detection.ts";
+import { envName } from "../import/env_pairs.ts";
 import { exportFormat } from "../import/export_frame.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { wrapWriteErrors } from "../../src/lib/system_errors.ts";
@@ -10,7 +10,7 @@ type FileFormat = "jsonl" | "json" | "yaml" | "env";
 
 const headBytes = 64 * 1024;
 
-/** Throws ALREADY_EXISTS unless `path` is missing, empty, or has `format` by its name or by its first line. */
+/** Throws ALREADY_EXISTS unless `path` is missing, empty, named for `format`, or begins as an export in `format` does. */
 export function rejectOtherFile(path: string, format: FileFormat): void {
   if (formatOfFileName(path) === format) return;
   const head = wrapWriteErrors(path, () => headOf(path));
@@ -33,6 +33,6 @@ function headOf(path: string): string {
 function beginsAs(format: FileFormat, head: string): boolean {
   const first = head.split(/[\r\n]+/).find((line) => !/^\s*(?:#|$)/.test(line)) ?? "";
   if (format === "jsonl") return first.startsWith(JSON.stringify({ format: exportFormat.format }).slice(0, -1));
-  if (format === "json") return isJson(head);
-  return format === "yaml" ? first === "---" : isAssignment(first);
+  if (format === "json") return first === "{" || first === "{}";
+  return format === "yaml" ? first === "---" : envName.test(/^[^=]*(?==)/.exec(first)?.[0] ?? "");
 }

@@ -237,9 +237,15 @@ test("an export replaces only an empty file, or a file of its format", () =>
       await proa(["backup", "save", backup], { env });
       writeFileSync(identity, "# public key: age1\nAGE-SECRET-KEY-1\n");
       writeFileSync(certificate, "-----BEGIN PRIVATE KEY-----\nAA==\n");
+      const others = Object.entries({
+        "a.ini": "[default]\nkey=1\n",
+        "a.toml": "key = 1\n",
+        log: '{"a":1}\n{"a":2}\n',
+      });
+      for (const [name, text] of others) writeFileSync(join(directory, name), text);
       for (const format of ["jsonl", "json", "yaml", "env"]) {
         const statusOf = async (path: string) => (await kv(["export", path, "--format", format])).status;
-        for (const path of [backup, identity, certificate]) {
+        for (const path of [backup, identity, certificate, ...others.map(([name]) => join(directory, name))]) {
           const before = readFileSync(path);
           expect([format, path, await statusOf(path), readFileSync(path)]).toEqual([format, path, 6, before]);
         }
