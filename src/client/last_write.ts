@@ -104,7 +104,7 @@ function rollbackAt(prefixes: readonly DeployedPrefix[], { modRevision }: LastWr
   )[0];
 }
 
-function nullIfCompacted(error: unknown): null {
+export function nullIfCompacted(error: unknown): null {
   if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
   return null;
 }
@@ -148,7 +148,7 @@ export function withLastWrite<Item extends { readonly key: Uint8Array }>(
 }
 
 /** The results that are not null. */
-async function inBatches<Item, Result>(
+export async function inBatches<Item, Result>(
   items: readonly Item[],
   read: (item: Item) => Promise<Result | null>,
 ): Promise<readonly Result[]> {

@@ -366,11 +366,11 @@ test("an undo gives the keys back to the prefix that owned them", () =>
     expect(await documentOf(client)).toEqual({ a: 2, db: { host: "db2" } });
   }));
 
-test.each(["", "--delete"])("kv import %s neither takes back a hotfix nor changes an inner prefix", (option) =>
+test("kv import --delete neither takes back a hotfix nor changes an inner prefix", () =>
   withSingleNode(async ({ client, endpoint }) => {
     const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
     const importTo = (prefix, yaml = "a: 1", more = "") =>
-      proa(`proa kv import - --from yaml --prefix ${prefix} ${option} ${more}`, `${yaml}\n`);
+      proa(`proa kv import - --from yaml --prefix ${prefix} --delete ${more}`, `${yaml}\n`);
     await client.apply("app/", { a: 2 });
     await client.apply("plain/inner/", { b: 1 });
     for (const key of ["app/a", "plain/a"]) await client.put(key, "9");
@@ -379,8 +379,24 @@ test.each(["", "--delete"])("kv import %s neither takes back a hotfix nor change
     expect(await importTo("plain/")).toContain("imported 1 keys");
     expect(await importTo("plain/", "inner: {b: 2}")).toContain("belong to the deployed prefix plain/inner/");
     expect((await client.get("plain/inner/b")).text).toBe("1");
-  }),
-);
+  }));
+
+test("kv import writes as put does, unless it would replace a hotfix by the deployed value", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
+    const importOf = (yaml, more = "") => proa(`proa kv import - --from yaml --prefix app/ ${more}`, `${yaml}\n`);
+    await client.apply("app/db/", { port: 1 });
+    await client.apply("app/", { a: 1 });
+    for (const n of [2, 3]) expect(await importOf(`{a: ${n}, b: ${n}, db: {port: ${n}}}`)).toContain("imported 3 keys");
+    await client.admin.compact();
+    const stale = "{a: 1, b: 1, db: {port: 1}}";
+    for (const more of ["", "--dry-run"])
+      expect(await importOf(stale, more)).toContain("outside of a deployment: app/a, app/db/port\n");
+    expect(await documentOf(client)).toEqual({ a: 3, b: "3", db: { port: 3 } });
+    await client.delete("app/a");
+    await client.deleteRange({ prefix: "app/db/" });
+    expect(await importOf(stale)).toContain("imported 3 keys");
+  }));
 
 test("a rollback that changes no key neither makes nor adopts a hotfix", () =>
   withSingleNode(async ({ client }) => {

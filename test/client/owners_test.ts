@@ -103,9 +103,10 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
   };
   /** Runs a command on a prefix, and checks what holds for all of them. */
   const guarded = async (prefix: string, line: string, stdin?: string) => {
-    const allowed = model
-      .keysOf(prefix)
-      .filter((key) => !model.hotfixes.has(key) && !(key in model.values && (model.ownerOf(key) ?? prefix) !== prefix));
+    const isSafe = (key: string): boolean =>
+      !model.hotfixes.has(key) && !(key in model.values && (model.ownerOf(key) ?? prefix) !== prefix);
+    // An import without --delete writes as put does.
+    const allowed = line.startsWith(`${commands.import} --from`) ? keys : model.keysOf(prefix).filter(isSafe);
     const output = await proa(`proa ${line} --prefix ${root}${prefix}`, stdin);
     const changed = await read();
     expect(

@@ -44,7 +44,9 @@ import type { WithPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import type { SkippedKey } from "../../../src/client/apply/plan.ts";
 import { hotfixesIn } from "../../../src/client/apply/hotfixes.ts";
-import { InnerPrefixes } from "../../../src/client/apply/owners.ts";
+import { InnerPrefixes, ownerOf } from "../../../src/client/apply/owners.ts";
+import { numberAt, numbered } from "../../../src/client/keys/deployments.ts";
+import { inBatches, nullIfCompacted, withHotfix } from "../../../src/client/last_write.ts";
 import {
   hotfixRefusal,
   intrusionRefusal,
@@ -120,40 +122,59 @@ export async function importSource(
     (await blankRefusalIn(client, input.pairs, request)) ??
     (allowsShrink ? null : shrinkRefusal({ stored: plan.storedCount, deleted: plan.extra.length })) ??
     unwritableRefusal(plan.outdated) ??
-    (await deployedKeysRefusal(client, { plan, types }, request));
+    (request.delete
+      ? await deployedKeysRefusal(client, deletions.prefix, { plan, types })
+      : await staleInputRefusal(client, { plan, types }));
   if (refusal !== null) throw refusalError("import", refusal, plan.revision);
   noteOmittedNames(opened, deletions, context);
   if (!request.dryRun) await synchronize(client, { ...request, ...input, plan, types }, writes, context);
 }
 
-/** Under a deployed prefix, an import changes nothing that an apply would refuse to change. */
-async function deployedKeysRefusal(
-  client: Client,
-  { plan, types: { prefixes } }: { readonly plan: Plan; readonly types: ImportTypes },
-  request: ImportRequest,
-) {
+interface Reviewed {
+  readonly plan: Plan;
+  readonly types: ImportTypes;
+}
+
+/** Under a deployed prefix, --delete changes nothing that an apply would refuse to change. */
+async function deployedKeysRefusal(client: Client, prefix: Uint8Array, { plan, types: { prefixes } }: Reviewed) {
   const { revision } = plan;
-  const prefix = request.prefix === undefined ? undefined : prefixBytes(request.prefix, "import");
-  const inner = prefix && new InnerPrefixes(prefixes, prefix);
-  const intrusion = intrusionRefusal(inner?.intrusionsOf(plan.changes.filter(({ after }) => after !== null)) ?? []);
+  const inner = new InnerPrefixes(prefixes, prefix);
+  const intrusion = intrusionRefusal(inner.intrusionsOf(plan.changes.filter(({ after }) => after !== null)));
   if (intrusion !== null) return intrusion;
   const stored = new Map(plan.stored.flatMap((one) => (one.lease === 0 ? [[keyText(one.key), one.modRevision]] : [])));
   const changes = plan.changes
     .filter(({ key }) => prefixes.some((one) => isPrefixOf(one.prefix, key)))
     .map(({ key }) => ({ key, modRevision: stored.get(keyText(key)) ?? 0 }));
-  const refusal = hotfixRefusal(
-    await hotfixesIn(client, { prefix, outer: inner?.outer ?? null, changes }, { revision }),
-  );
+  const refusal = hotfixRefusal(await hotfixesIn(client, { prefix, outer: inner.outer, changes }, { revision }));
   const hint = `add the changes that should stay to the input, or use kv apply with --if-rev ${revision} to overwrite hotfixes`;
   return refusal && { ...refusal, hint };
 }
 
+/**
+ * Without --delete, an import writes as `put` does. It only refuses to replace a hotfix by the value of the deployment in effect,
+ * because such an input is older than the hotfix.
+ */
+async function staleInputRefusal(client: Client, { plan, types: { prefixes } }: Reviewed) {
+  const replaced = plan.changes.flatMap(({ key, before, after }) => {
+    const owner = ownerOf(prefixes, key);
+    const deployment = owner && numbered(owner, numberAt(owner));
+    return deployment && before?.lease === 0 && after ? { key, after, revision: deployment.revision } : [];
+  });
+  const stale = await inBatches(replaced, async ({ key, after, revision }) => {
+    const deployed = await client.get(key, { revision }).catch(nullIfCompacted);
+    return deployed !== null && Buffer.compare(deployed.value, after.value) === 0 ? { key } : null;
+  });
+  const hotfixes = await withHotfix(client, stale, { revision: plan.revision });
+  const refusal = hotfixRefusal(hotfixes.map(({ item }) => item));
+  return refusal && { ...refusal, hint: "remove these keys from the input; to take a hotfix back, use kv put" };
+}
+
 /** The same for one batch of a streamed input. An import needs no read permission, so unreadable keys pass. */
-async function batchRefusal(client: Client, items: readonly Pair[], types: ImportTypes, request: ImportRequest) {
-  const pairs = items.filter(({ command }) => types.prefixes.some((one) => isPrefixOf(one.prefix, command.key)));
+async function batchRefusal(client: Client, items: readonly Pair[], types: ImportTypes) {
+  const pairs = items.filter(({ command }) => ownerOf(types.prefixes, command.key) !== null);
   if (pairs.length === 0) return null;
   try {
-    return await deployedKeysRefusal(client, { plan: await readPlan(client, { pairs }, null), types }, request);
+    return await staleInputRefusal(client, { plan: await readPlan(client, { pairs }, null), types });
   } catch (error) {
     if (error instanceof ProaError && error.code === "FORBIDDEN") return null;
     throw error;
@@ -276,7 +297,7 @@ async function run(source: Source, request: ImportRequest, writes: ImportWrites,
     const parts = [...splitAtDuplicates(pairs)].map((part) => part.map((pair) => itemOf(pair, request)));
     if (!request.delete && pairs.length > 0) {
       await (types ??= await ImportTypes.read(client, request.prefix)).check(parts.flat());
-      reject(await batchRefusal(client, parts.flat(), types, request));
+      reject(await batchRefusal(client, parts.flat(), types));
     }
     for (const part of parts) {
       for (const items of runsOf(part)) warnOfLargeValues(await write(client, items, writes, progress), context);

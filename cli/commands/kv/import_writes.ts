@@ -21,7 +21,9 @@ export async function withImportWrites(body: (writes: ImportWrites) => Promise<v
     const state = imported > 0 ? `${imported} keys were already imported` : "some keys may be changed already";
     // The hint of an unknown outcome is about one request.
     const remedy = error.applied === "no" && error.hint !== undefined ? ["; ", ...error.hintParts] : [];
-    throw error.with({ hint: [`${state}; it is safe to repeat the import`, ...remedy], applied: "unknown" });
+    // A repetition would be refused again.
+    const repeat = error.code === "PRECONDITION_FAILED" && remedy.length > 0 ? "" : "; it is safe to repeat the import";
+    throw error.with({ hint: [state + repeat, ...remedy], applied: "unknown" });
   }
 }
 

@@ -75,7 +75,7 @@ export function prefixWords(prefix: Uint8Array): readonly string[] {
     : [...optionWords("prefix", percentEncode(prefix)), "--key-encoding", "percent"];
 }
 
-export function hotfixRefusal(hotfixes: readonly Conflict<Uint8Array>[]): Refusal | null {
+export function hotfixRefusal(hotfixes: readonly Pick<Conflict<Uint8Array>, "key" | "owner">[]): Refusal | null {
   if (hotfixes.length === 0) return null;
   const owners = new Set(hotfixes.flatMap(({ owner }) => owner ?? []));
   if (owners.size > 0) {
