@@ -341,8 +341,12 @@ test("a rollback and its diff cover the keys that the prefix owned at that deplo
     await client.deleteRange({ prefix: "app/db/" });
     await client.apply("app/", { a: 3, db: { port: 1 } });
     expect(await diff()).toEqual(["~ app/a", "+ app/db/port"]);
-    await client.rollback("app/");
-    expect(await documentOf(client)).toEqual({ a: 2 });
+    expect(await rejection(client.rollback("app/", { failOnHotfix: false }))).toMatchObject(
+      failure("PRECONDITION_FAILED", "belonged to the deployed prefix app/db/ at deployment 2"),
+    );
+    await client.apply("app/", { a: 4, db: { host: "db1" } });
+    await client.rollback("app/", { deployment: 2 });
+    expect(await documentOf(client)).toEqual({ a: 2, db: { host: "db1" } });
   }));
 
 test("a deployment of the outer prefix does not accept a delete in the inner prefix, also after an erasure", () =>

@@ -58,6 +58,8 @@ class Model {
   readonly touched = new Set<string>();
   /** The own keys of each deployment, by its prefix and number. */
   readonly deployments = new Map<string, Values>();
+  /** The keys that each deployment decided, whether they existed or not. */
+  readonly scopes = new Map<string, readonly string[]>();
 
   ownerOf(key: string): string | undefined {
     return prefixes.findLast((one) => key.startsWith(one) && this.owners.has(one));
@@ -134,10 +136,14 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
         model.deployed.delete(key);
       }
     } else if (kind === "revert") {
-      const { output, isDone } = await guarded(prefix, "kv revert");
+      const { output, changed, isDone } = await guarded(prefix, "kv revert");
       if (!isDone) continue;
-      const wanted = model.deployments.get(`${prefix} ${/deployment=(\d+)/.exec(output)[1]}`);
-      expect({ ...model.valuesOf(prefix), ...wanted }, output).toEqual(wanted);
+      const name = `${prefix} ${/deployment=(\d+)/.exec(output)[1]}`;
+      const [wanted, scope] = [model.deployments.get(name), model.scopes.get(name)];
+      // The keys that an inner prefix owned then stay as they are.
+      expect(scope, output).toEqual(expect.arrayContaining([...changed]));
+      const extra = Object.keys(model.valuesOf(prefix)).filter((key) => scope.includes(key) && !(key in wanted));
+      expect(extra, output).toEqual([]);
       expect(model.values, output).toMatchObject(wanted);
       // A rollback without a key to write is not recorded.
       if (Object.keys(model.valuesOf(prefix)).length > 0 || !output.includes("deleted 0")) model.owners.add(prefix);
@@ -171,6 +177,7 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
         (one) => one.prefix === root + prefix && one.status === "current",
       );
       model.deployments.getOrInsert(`${prefix} ${current.number}`, wanted);
+      model.scopes.getOrInsert(`${prefix} ${current.number}`, model.keysOf(prefix));
       model.onDeployed(prefix, { isRollback: false });
     }
   }
@@ -186,7 +193,13 @@ test("no operation on a prefix changes a key of another prefix, or takes back a 
     const property = fc.asyncProperty(fc.shuffledSubarray(prefixes, { minLength: 2 }), steps, (deployed, list) =>
       run({ client, proa }, `run${count++}/`, [...deployed.map(first), ...list]),
     );
+    const merge = (x: string) => [
+      { kind: "remove", prefix: "a/b/" },
+      { ...first("a/"), depth: 2, x },
+      { kind: "revert", prefix: "a/" },
+    ];
     await fc.assert(property, {
+      examples: ["1", "2"].map((x): [string[], any] => [["a/b/", "a/"], merge(x)]),
       seed: 1,
       numRuns: 25,
       plugins: [fc.unbiased()],

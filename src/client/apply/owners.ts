@@ -48,6 +48,11 @@ export class InnerPrefixes {
     return this.all.some((inner) => isPrefixOf(inner, key));
   }
 
+  /** Those of `items` that lie inside an inner prefix. */
+  keysOf(items: readonly { readonly key: Uint8Array }[]): readonly ForeignKey[] {
+    return this.intrusionsOf(items.filter(({ key }) => this.has(key)));
+  }
+
   /** Those of `items` that lie inside an inner prefix, or are a value or a null in place of its folder. */
   intrusionsOf(items: readonly { readonly key: Uint8Array }[]): readonly ForeignKey[] {
     return items.flatMap(({ key }) => {
@@ -65,7 +70,7 @@ export class InnerPrefixes {
 
 /**
  * A difference between two states of a prefix, without the sides that inner prefixes own; null if nothing remains. A key that has
- * moved to an inner prefix and differs remains whole, because it prevents the rollback.
+ * moved to or from an inner prefix and differs remains whole, because it prevents the rollback.
  */
 export function ownPart(
   change: Difference,
@@ -73,6 +78,5 @@ export function ownPart(
 ): Difference | null {
   const { key, before, after, types } = change;
   if (!inner.before.has(key)) return inner.after.has(key) && (before ?? types?.before ?? null) === null ? null : change;
-  if (inner.after.has(key) || (after ?? types?.after ?? null) === null) return null;
-  return { key, before: null, after, types: types?.after ? { before: null, after: types.after } : undefined };
+  return inner.after.has(key) || (after ?? types?.after ?? null) === null ? null : change;
 }

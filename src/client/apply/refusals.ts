@@ -67,6 +67,18 @@ export function intrusionRefusal(
   };
 }
 
+/** `changed` are the keys that a rollback would change, although an inner prefix owned them at its deployment. */
+export function mergeRefusal(changed: readonly ForeignKey[], deployment: number): InputRefusal | null {
+  const owner = changed[0]?.owner;
+  if (owner === undefined) return null;
+  const keys = namesOf(changed.filter((one) => one.owner === owner));
+  return {
+    reason: "unwritable_key",
+    problem: `these keys belonged to the deployed prefix ${displayKey(owner)} at deployment ${deployment}, and have changed since: ${keys}`,
+    hint: `apply the files of deployment ${deployment} together with the values that ${displayKey(owner)} should have`,
+  };
+}
+
 /** The options that select the prefix in a suggested command. */
 export function prefixWords(prefix: Uint8Array): readonly string[] {
   const text = utf8Text(prefix);

@@ -21,7 +21,7 @@ import { applyKeys, type ApplyOutcome, type ApplyPorts, type ApplyRequest } from
 import { withForeignWrites } from "./hotfixes.ts";
 import { InnerPrefixes } from "./owners.ts";
 import { isManaged, type Plan, type WantedKeys, type WantedPut } from "./plan.ts";
-import { intrusionRefusal, prefixWords, type Refusal, unwritableRefusal } from "./refusals.ts";
+import { intrusionRefusal, mergeRefusal, prefixWords, type Refusal, unwritableRefusal } from "./refusals.ts";
 
 export type RollbackClient = ApplyPorts["store"] & Pick<KeyStore, "scan"> & { readonly admin: Pick<Admin, "status"> };
 
@@ -128,6 +128,7 @@ export async function restoreDeployment(
   });
   const { prefix } = deployed;
   const current = numbered(deployed, numberAt(deployed));
+  const then = new InnerPrefixes(prefixes, prefix, target.revision);
   const wanted = await keysToRestore(client, { deployed, target, prefixes }, options);
   const findHotfixes: ApplyRequest["findHotfixes"] = async (plan) => {
     const { changes, revision } = plan;
@@ -152,10 +153,11 @@ export async function restoreDeployment(
     return withForeignWrites(client, plan, [...found, ...left], read);
   };
   const rollback = { ifRevision: null, requestId: null, noAdopt: true, allowShrink: true, restores: target.number };
-  const refusalOf = ({ intrusions, skipped }: Plan): Refusal | null => {
+  const refusalOf = ({ intrusions, skipped, changes, nullChanges }: Plan): Refusal | null => {
     const leased = unwritableRefusal(skipped);
     return (
       intrusionRefusal(intrusions, `apply the files of deployment ${target.number} without them`) ??
+      mergeRefusal(then.keysOf([...changes, ...nullChanges]), target.number) ??
       (leased?.reason === "unwritable_key" ? { ...leased, hint: "put these keys again without a TTL" } : null)
     );
   };
@@ -164,7 +166,8 @@ export async function restoreDeployment(
 
 /**
  * The keys that the prefix owned at the deployment. Those that have since moved to an inner prefix are left out if they are
- * unchanged. The others remain, so the rollback is refused instead of restoring only a part of the deployment.
+ * unchanged. The others remain, so the rollback is refused instead of restoring only a part of the deployment. The keys that the
+ * prefix has since taken over from an inner prefix are wanted too, so the plan changes them only if they differ.
  */
 async function keysToRestore(
   client: RollbackClient,
@@ -172,14 +175,15 @@ async function keysToRestore(
   options: CallOptions,
 ): Promise<WantedKeys> {
   const { puts, nulls } = await keysAt(client, prefix, target.revision, options);
-  const then = new InnerPrefixes(prefixes, prefix, target.revision);
+  const [then, inner] = [new InnerPrefixes(prefixes, prefix, target.revision), new InnerPrefixes(prefixes, prefix)];
   const owned = [...puts, ...nulls].filter(({ key }) => !then.has(key));
-  const moved = new Set(new InnerPrefixes(prefixes, prefix).intrusionsOf(owned).map(({ key }) => keyText(key)));
-  const now = moved.size === 0 ? null : await keysAt(client, prefix, undefined, options);
+  const moved = new Set(inner.intrusionsOf(owned).map(({ key }) => keyText(key)));
+  const now = moved.size === 0 && then.equals(inner) ? null : await keysAt(client, prefix, undefined, options);
   const current = new Map([...(now?.nulls ?? []), ...(now?.puts ?? [])].map((one) => [keyText(one.key), one]));
   const isWanted = (item: WantedPut | WantedNull): boolean => {
-    const stored = moved.has(keyText(item.key)) ? current.get(keyText(item.key)) : undefined;
-    return !then.has(item.key) && (stored === undefined || !isSameItem(item, stored));
+    const stored = current.get(keyText(item.key));
+    if (then.has(item.key)) return stored !== undefined && !inner.has(item.key);
+    return stored === undefined || !moved.has(keyText(item.key)) || !isSameItem(item, stored);
   };
   return { prefix, puts: puts.filter(isWanted), nulls: nulls.filter(isWanted) };
 }

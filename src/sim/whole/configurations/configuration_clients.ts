@@ -106,13 +106,19 @@ export class ConfigurationClients {
         await session.sleep(500);
       }
     };
-    // A rollback is refused if its keys have moved to the inner prefix and changed.
-    if (prefix !== innerPrefix) await succeed((draw) => deleteCall(draw, innerPrefix, innerPrefix));
+    // A rollback is refused if keys have moved to or from the inner prefix and changed.
+    const deleteInner = async (): Promise<void> => {
+      if (prefix !== innerPrefix) await succeed((draw) => deleteCall(draw, innerPrefix, innerPrefix));
+    };
+    await deleteInner();
     await succeed((draw) => applyCall(draw, prefix));
     await succeed(compactAll);
     await succeed((draw) => listCall(draw, prefix));
     const kept = numbered({ deployments: deploymentsOf(session.reference.store, prefix) });
-    for (const { number } of shuffled(this.random, kept)) await succeed((draw) => rollbackCall(draw, prefix, number));
+    for (const { number } of shuffled(this.random, kept)) {
+      await deleteInner();
+      await succeed((draw) => rollbackCall(draw, prefix, number));
+    }
   }
 
   private keepCalling(name: string, calls: readonly CallDraw[], pauseMs: number): void {

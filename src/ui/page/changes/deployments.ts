@@ -108,7 +108,9 @@ export async function planRestore(space: string, { prefix, revision }: Deploymen
     const change = ownPart(whole, inner);
     if (change === null || !needsRevert(change)) continue;
     const [intrusion] = inner.after.intrusionsOf(change.before === null && !change.types?.before ? [] : [change]);
-    if (intrusion !== undefined) throw movedKeyError(intrusion);
+    if (intrusion !== undefined) throw movedKeyError(intrusion, "now belongs");
+    const [merged] = inner.before.keysOf([change]);
+    if (merged !== undefined) throw movedKeyError(merged, "then belonged");
     const key = fromUint8Array(change.key);
     changes.push(change);
     // If the deployment in effect is no longer kept, any key may be a hotfix.
@@ -119,8 +121,8 @@ export async function planRestore(space: string, { prefix, revision }: Deploymen
   return { changes, hotfixes, carrier: changes.length === 0 && current?.revision !== revision ? first : null };
 }
 
-function movedKeyError({ key, owner }: ForeignKey): api.RequestError {
-  const message = `${displayKey(key)} now belongs to the deployed prefix ${displayKey(owner)}, and differs from this deployment`;
+function movedKeyError({ key, owner }: ForeignKey, belongs: string): api.RequestError {
+  const message = `${displayKey(key)} ${belongs} to the deployed prefix ${displayKey(owner)}, and differs from this deployment`;
   return new api.RequestError({ ok: false, status: 412, code: "PRECONDITION_FAILED", message, hint: "" });
 }
 
