@@ -370,6 +370,20 @@ test("an undo gives the keys back to the prefix that owned them", () =>
     expect(await documentOf(client)).toEqual({ a: 2, db: { host: "db2" } });
   }));
 
+test("the delete of a range ends every owner inside it, and its undo revives them", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    await client.apply("app/db/", { host: "db1" });
+    await client.apply("app/", { a: 1 });
+    const { revision } = await client.deleteRange({ prefix: "app/" });
+    await commandsWith({ env: { PROA_ENDPOINTS: endpoint } })(`proa kv revert --prefix app/ --rev ${revision - 1}`);
+    await client.apply("app/", { a: 2 });
+    await client.apply("app/db/", { host: "db2" });
+    expect(await documentOf(client)).toEqual({ a: 2, db: { host: "db2" } });
+    await client.deleteRange({ prefix: "app/" });
+    await client.apply("app/", { a: 3, db: { host: "db3" } }, { failOnHotfix: false });
+    expect(await documentOf(client)).toEqual({ a: 3, db: { host: "db3" } });
+  }));
+
 test("kv import --delete neither takes back a hotfix nor changes an inner prefix", () =>
   withSingleNode(async ({ client, endpoint }) => {
     const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });

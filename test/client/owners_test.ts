@@ -129,7 +129,9 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
       model.onEdit(rest.key);
     } else if (kind === "remove") {
       await proa(`proa kv del --prefix ${root}${prefix} --ignore-missing`);
-      const own = model.owners.delete(prefix) ? model.keysOf(prefix) : [];
+      const ended = [...model.owners].filter((one) => one.startsWith(prefix));
+      const own = keys.filter((key) => ended.includes(model.ownerOf(key)));
+      for (const one of ended) model.owners.delete(one);
       for (const key of await read()) model.onEdit(key);
       for (const key of own) {
         model.hotfixes.delete(key);

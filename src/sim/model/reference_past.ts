@@ -87,15 +87,20 @@ export function withDeployment(
   const endsFirst = restored === 0 && inEffectAt(old, Infinity)?.revision === old.ownership.at(-1)?.from;
   const isOwner = !isRollback || (undoneTo > 0 ? ownsAt(old, undoneTo) : restored > 0 || (ownsAt(old) && !endsFirst));
   const changed = withOwnership({ ...old, lastNumber, deployments }, isOwner, origin.revision);
-  return [...pasts.filter((one) => one !== old), changed].sort((a, b) => (a.prefix < b.prefix ? -1 : 1));
+  const deletedAt = isRollback && restores === old.deployments[0]?.number ? old.ownership.at(-1)?.to : null;
+  const revived = (one: Past): Past =>
+    deletedAt && one.prefix.startsWith(prefix) && one.ownership.at(-1)?.to === deletedAt
+      ? withOwnership(one, true, origin.revision)
+      : one;
+  return [...pasts.filter((one) => one !== old).map(revived), changed].sort((a, b) => (a.prefix < b.prefix ? -1 : 1));
 }
 
 /** `pasts` after the delete of a span, which leaves the store at `revision`. */
 export function withRangeDelete(pasts: readonly Past[], { start, end }: KeySpan, revision: number): readonly Past[] {
-  const ended = pasts.find((past) => past.prefix === start && spanOfPrefix(start).end === end && ownsAt(past));
-  return ended === undefined
-    ? pasts
-    : pasts.map((past) => (past === ended ? withOwnership(past, false, revision) : past));
+  const isCovered = ({ prefix }: Past): boolean => start <= prefix && spanOfPrefix(prefix).end <= end;
+  return pasts.some((past) => isCovered(past) && ownsAt(past))
+    ? pasts.map((past) => (isCovered(past) ? withOwnership(past, false, revision) : past))
+    : pasts;
 }
 
 /** Whether the prefix is an owner at `revision`, or else now. */

@@ -66,8 +66,8 @@ export class Journal {
   /** The revision of the newest deployment or rollback up to the floor; 0 for none. */
   private deployedAt = 0;
   /**
-   * A deployment or a rollback makes the prefix an owner. It remains one, whatever the floor, until the delete of exactly its
-   * range, or the undo of the deployment that made it one. Replaced, never changed.
+   * A deployment or a rollback makes the prefix an owner. It remains one, whatever the floor, until the delete of a range that
+   * covers it, or the undo of the deployment that made it one. Replaced, never changed.
    */
   ownership: Ownership = [];
   /** With the rollbacks. Replaced, never changed, like {@link gaps}. */

@@ -123,13 +123,16 @@ export class Past {
     journal.recordCheck((one) => one.revision === revision, result);
   }
 
-  /** After the delete of exactly its range, a prefix no longer owns its keys. That takes no revision, because it may have none. */
+  /** The delete of a range ends every owner inside that range. That takes no revision, because it may have none. */
   onRangeDelete(range: KeyRange): void {
-    const journal = this.isEmpty ? null : this.journalOf(range.start);
-    if (journal === null || !journal.isWithin(range) || !journal.contains(range)) return;
+    if (this.isEmpty) return;
+    for (const journal of this.prefixes.overlapping(range)) if (journal.isWithin(range)) this.setOwner(journal, false);
+  }
+
+  private setOwner(journal: Journal, isOwner: boolean): void {
     this.generation++;
     this.changed.add(journal);
-    journal.setOwner(false, this.keys.revision);
+    journal.setOwner(isOwner, this.keys.revision);
   }
 
   /** Whether an erasure up to `revision` would drop anything of a journal. */
@@ -289,6 +292,10 @@ export class Past {
     }
     this.generation++;
     this.changed.add(journal);
+    // A return to the deployment in effect undoes the delete of the prefix, also for the inner owners that ended with it.
+    const ended = restores > 0 && restores === journal.deployments.at(-1)?.number && journal.ownership.at(-1)?.to;
+    for (const inner of ended ? this.prefixes.overlapping(journal.range) : [])
+      if (inner.prefix.length > prefix.length && inner.ownership.at(-1)?.to === ended) this.setOwner(inner, true);
     if (restores === 0) journal.addDeployment(origin);
     else journal.addRollback({ ...origin, number: restores === restoresNone ? 0 : restores, undoneTo });
     return journal;
