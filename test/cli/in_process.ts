@@ -16,6 +16,7 @@ import { main } from "../../cli/main.ts";
 import { outputQueues, stdoutReader, warnings } from "../../cli/output/output.ts";
 import { onLostAccess, warnOfLostAccess } from "../../src/lib/files/acl.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
+import { portableLauncher } from "../../src/runtime/launcher.ts";
 import { libraryName } from "../../src/runtime/unix_datagram.ts";
 import { fixedEnvironment } from "../helpers/child_process.ts";
 import { type Finished, run, type RunOptions } from "../helpers/run.ts";
@@ -26,6 +27,8 @@ const usesProcesses = process.platform !== "linux" || process.env["PROA_E2E_PROG
 const libc = usesProcesses
   ? null
   : dlopen(libraryName, { dup: { args: ["i32"], returns: "i32" }, dup2: { args: ["i32", "i32"], returns: "i32" } });
+/** Bun's own launcher would reap every child of this process from then on, also those of later test files. */
+const runtime = { ...bunRuntime, launcher: async () => portableLauncher };
 const events = ["SIGINT", "SIGTERM", "exit", "uncaughtException", "unhandledRejection"];
 /** The timers of the running command. A node in this process has timers too, which must stay. */
 const timers = new AsyncLocalStorage<Timer[]>();
@@ -92,7 +95,7 @@ async function statusOf(args: readonly string[], { env, cwd = process.cwd() }: R
     return timer;
   };
   try {
-    await timers.run(started, () => main(bunRuntime));
+    await timers.run(started, () => main(runtime));
     return statuses[0]; // here, an exit returns to its caller
   } finally {
     Object.assign(process, { argv, env: ownVariables, exit }).chdir(ownDirectory);
