@@ -294,9 +294,12 @@ test(
       const names = Array.from({ length: 31_000 }, (_, at) => `k${at}`);
       for (let count = 10_000; count < 41_000; count += 10_000)
         await client.prefix("app/").apply(new Map(names.slice(0, count).map((name) => [name, "1"])));
-      const values = new Map(names.map((name) => [name, 1]));
+      const put = { value: keyBytes("1"), type: keyTypeOf("number"), ifRevision: null };
+      const puts = names.toSorted().map((name) => ({ key: keyBytes(`app/${name}`), ...put }));
+      const request = { prefix: app.start, puts, ifRevision: null, dryRun: false, requestId: null };
       for (const count of [30_000, 31_000]) {
-        expect(await client.apply("app/", values)).toMatchObject(unchanged);
+        const { kind, unrecordedCount = 0 } = await applyKeys({ store: client, clock: systemClock }, request, {});
+        expect([kind, unrecordedCount]).toEqual(["done", 31_000 - count]);
         expect(Object.keys(await typesOf(client))).toHaveLength(count);
       }
     }),
