@@ -201,7 +201,7 @@ test("no operation on a prefix changes a key of another prefix, or takes back a 
       { kind: "revert", prefix: "a/" },
     ];
     await fc.assert(property, {
-      examples: ["1", "2"].map((x): [string[], any] => [["a/b/", "a/"], merge(x)]),
+      examples: ["1", "2"].map((x) => [["a/b/", "a/"], merge(x)]),
       seed: 1,
       numRuns: 25,
       plugins: [fc.unbiased()],
