@@ -27,7 +27,7 @@ const undoneWritesMax = 64;
 /**
  * The items whose keys were last written outside of a deployment, and differ from what the last deployment left. A deployment
  * that is newer than the delete of one of its own keys has left that key missing, because it would otherwise have added the key.
- * `prefix` is the prefix that would change the keys. Default: the owner of each key.
+ * `prefix` is the prefix that would change the keys. Default: the owner of each key, or else its innermost former owner.
  */
 export function withHotfix<Item extends { readonly key: Uint8Array }>(
   store: OperationRunner,
@@ -36,7 +36,9 @@ export function withHotfix<Item extends { readonly key: Uint8Array }>(
 ): Promise<readonly { readonly item: Item; readonly write: LastWrite }[]> {
   return withHandMadeWrite(store, items, options, async (write, key, prefixes) => {
     const own =
-      prefixes.find((one) => one.prefix.length === prefix?.length) ?? ownerOf(prefixes, key, options.revision);
+      prefixes.find((one) => one.prefix.length === prefix?.length) ??
+      ownerOf(prefixes, key, options.revision) ??
+      prefixes.at(-1);
     const deployed = (own && numbered(own, numberAt(own, options.revision))?.revision) ?? 0;
     if (write.isDelete && deployed > write.modRevision && ownerOf(prefixes, key, deployed) === own) return false;
     const inner = prefixes.filter((one) => one.prefix.length > ((prefix ?? own?.prefix)?.length ?? Infinity));

@@ -1,5 +1,6 @@
 /** An apply keeps the writes outside of deployments, and reports those that it is told to take back. */
 import { expect, test } from "bun:test";
+import { withLastWrite } from "../../src/client/last_write.ts";
 import { connect } from "../../src/connect.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -186,4 +187,15 @@ test("an undo is a hotfix unless it is part of a deployment and restores none, a
     const error = await rejection(applied.undo({ atomic: true }));
     expect([error.code, error.message]).toEqual(["PRECONDITION_FAILED", expect.stringContaining("app/host")]);
     expect(await client.revision()).toBe(revision);
+  }));
+
+test("a delete that a deployment has accepted is no hotfix for an undo, also after the delete of a wider range", () =>
+  withSingleNode(async ({ client }) => {
+    await client.apply("team/app/", { a: 1, b: 1 });
+    await client.delete("team/app/a");
+    await client.apply("team/app/", { b: 2 });
+    await client.deleteRange({ prefix: "team/" });
+    await (await client.apply("team/app/", { a: 2 })).undo({ asDeployment: true });
+    const undone = await withLastWrite(client, [{ key: Buffer.from("team/app/a") }], {}, () => true);
+    expect(undone[0].write).toMatchObject({ isDelete: true, annotation: { isDeployment: true } });
   }));
