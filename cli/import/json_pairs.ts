@@ -134,7 +134,7 @@ export class JsonSource implements Source {
       return records.map((record) => pairOf(record, line));
     }
     const isLone = this.from === null && previous === null && position === "alone";
-    if (!isLone || !holdsSettings(value, named, this.options)) return this.readObject(piece);
+    if (!isLone || !holdsSettings(value, named)) return this.readObject(piece);
     this.lone = piece;
     return [];
   }
@@ -201,9 +201,9 @@ function rejectEarlyError({ text, line }: Omit<JsonPiece, "position">): void {
 }
 
 /** Whether the only object of an input may be settings. Without a file name, an object that may be a mistyped record is not. */
-function holdsSettings(object: Fields, formatOfName: NamedFormat | null, { layer }: DocumentOptions): boolean {
+function holdsSettings(object: Fields, formatOfName: NamedFormat | null): boolean {
   const names = Object.keys(object).map((name) => name.toLowerCase());
-  if (formatOfName === "jsonl" || isExactRecord(object)) return formatOfName === "json" && layer !== undefined;
+  if (formatOfName === "jsonl" || isExactRecord(object)) return formatOfName === "json";
   if (formatOfName === "json" || !(names.includes("key") || names.includes("key_b64"))) return true;
   return !names.includes("value") && names.filter((name) => !isKnownField(name)).length > 1;
 }

@@ -226,9 +226,11 @@ test("--document leaves a layer with one document whole, but some layer must hav
     expect(await merge("one.yaml one.properties --document 1")).toBe("b=1 c=1");
   }));
 
-test("a .json layer that may be one record or settings is rejected", () =>
+test("a .json file that may be one record or settings is rejected", () =>
   withFiles(async ({ merge }) => {
-    expect(await merge("one.yaml pair.json")).toMatch(/one record or settings.*--flatten.*exit 2$/s);
+    for (const files of ["pair.json", "one.yaml pair.json"])
+      expect(await merge(files)).toMatch(/one record or settings.*--flatten.*exit 2$/s);
+    expect(await merge("pair.json --from proa")).toBe("k=v");
     expect(await merge("one.yaml pair.json --flatten")).toBe("b=1 key=k value=v");
     expect(await merge("one.yaml pairs.json")).toBe("b=1 k=v l=w");
   }));

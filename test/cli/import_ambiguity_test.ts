@@ -77,7 +77,7 @@ test("ordinary input has its format and no notes, whatever its comments say", as
     }
 });
 
-test("one object in a .json file is settings, unless it is exactly a record", async () => {
+test("one object in a .json file is settings, and is rejected if it is exactly a record", async () => {
   const read = (object: object, file = "a.json") => importedFrom(JSON.stringify(object), null, { file });
   for (const settings of [
     { key: "abc", flags: "-v" },
@@ -90,8 +90,13 @@ test("one object in a .json file is settings, unless it is exactly a record", as
     { apiVersion: "v1", kind: "Shop" },
   ])
     expect(await read(settings)).toEqual(["json", ...Object.entries(settings).map((entry) => entry.join("="))]);
-  expect(await read({ key: "a", value: "1", if_absent: true })).toEqual(["proa", "a=1"]);
-  expect(await read({ key: "a", value: "MQ==", flags: 0 })).toEqual(["consul", "a=1"]);
+  for (const [format, record] of Object.entries({
+    proa: { key: "a", value: "1", if_absent: true },
+    consul: { key: "a", value: "MQ==", flags: 0 },
+  })) {
+    expect(await read(record)).toContain("one record or settings");
+    expect(await read(record, "a.jsonl")).toEqual([format, "a=1"]);
+  }
   expect(await read({ kvs: [{ key: "a", value: "1" }], port: 1 })).toContain("--flatten");
   expect(await read({ id: "1", key: "a", secret: "b" }, "-")).toEqual(["json", "id=1", "key=a", "secret=b"]);
 });
