@@ -10,12 +10,12 @@ const roles = {
   key: [{ access: "write", key: "app" }],
   range: [{ access: "read", start: "app/b", end: "b" }],
   open: [{ access: "write", start: "é" }],
-  all: [{ access: "read", prefix: "" }],
+  all: [{ access: "read", start: "" }],
   binary: [
     { access: "readwrite", prefix_b64: btoa("a\xff") },
     { access: "read", prefix_b64: btoa("\xff") },
   ],
-  elsewhere: [{ access: "readwrite", prefix: "app", space: "other" }],
+  elsewhere: [{ access: "readwrite", start: "app", end: "apq", space: "other" }],
 } as const;
 
 const keys = [
