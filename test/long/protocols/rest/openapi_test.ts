@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { applyKeys } from "../../../../src/client/apply/apply.ts";
+import { rejectApply } from "../../../../src/client/apply/check.ts";
+import { HistoryPin } from "../../../../src/client/history_pin.ts";
 import type { Client } from "../../../../src/mod.ts";
 import { systemClock } from "../../../../src/runtime/system_clock.ts";
 import { send } from "../../../service/users.ts";
@@ -83,9 +85,23 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   const renewals = /\.(?:contested|missed_by|machines)$|POST \/v1\/certificates\/issued never answered (?:404|409)/;
   // No CA ends here, and no removal takes a permission or a certificate. The tests of rotations and removals cover that.
   const ends = /\$\.(?:ended\.\w+|revoked_own_certificate)$|DELETE \/v1\/spaces\/\{space\} 200: \$\.roles/;
+  // Only the GET reports this field of the shared response.
+  const caller = /POST \/v1\/ca\/rotation 200: \$\.limits_caller/;
   // No document here is too large. test/protocols/rest/document_test.ts covers that.
   const document = /GET \/v1\/document never answered 413/;
-  const exempt = [document, renewals, ends, removal, elsewhere, errorFacts, erasure, level, incidents, exchanges];
+  const exempt = [
+    document,
+    caller,
+    renewals,
+    ends,
+    removal,
+    elsewhere,
+    errorFacts,
+    erasure,
+    level,
+    incidents,
+    exchanges,
+  ];
   expect(api.unseen().filter((missing) => !exempt.some((each) => each.test(missing)))).toEqual([]);
 });
 
@@ -118,6 +134,10 @@ async function askDeployments(
   }
   const nulls = Array.from({ length: 140 }, (_, at) => ({ key: `n/${at}`.padEnd(8000, "x"), type: "null" }));
   await ask("POST /v1/txn?large=true", json({ then: [{ op: "put", key: "n/", value: "" }], types: nulls }));
+  const puts = [{ key: Buffer.from("f/a"), value: Buffer.from("1"), ifRevision: null }];
+  const checked = { prefix: Buffer.from("f/"), puts, ifRevision: null, dryRun: false, requestId: null };
+  const { revision } = await applyKeys({ store: client, clock: systemClock }, { ...checked, awaitsCheck: true }, {});
+  await rejectApply(client, { prefix: "f/", wanted: checked, revision, hasWritten: true, pin: new HistoryPin() }, "");
   await ask("GET /v1/deployments");
   for (const prefix of ["a/", "%ff", "n/"]) await ask(`GET /v1/types?prefix=${prefix}`);
   await client.admin.compact();
