@@ -31,6 +31,9 @@ function capacityHint(alarm: Alarm, hasKeptValues: boolean): Hint {
     data === "keys"
       ? `delete keys or ${remedy}; the alarm then clears automatically, or, if automatic compaction is off, after: `
       : `wait until the leader has dropped the oldest history; if automatic compaction is off, ${remedy}, or run: `;
-  const lowering = ["; earlier deployments keep their values until: ", proa`cluster set history_deployments=0`];
-  return [advice, proa`cluster compact`, ...(data === "keys" && hasKeptValues ? lowering : [])];
+  const erasing = [
+    "; earlier deployments keep their values, and allow a rollback, until: ",
+    proa`cluster compact --erase`,
+  ];
+  return [advice, proa`cluster compact`, ...(data === "keys" && hasKeptValues ? erasing : [])];
 }

@@ -180,8 +180,8 @@ test("an apply rejects an object that deletes more than half of the keys and mor
 
 test("an apply with the revision of its plan reports each kind of change since, and needs the history", () =>
   withSingleNode(async ({ client }) => {
-    await client.admin.changeSettings({ history_deployments: 0 });
-    const { revision } = await client.prefix("app/").apply({ gone: "1", put: "1", taken: "1" });
+    const then = ["gone", "put", "taken"].map((name) => ({ put: `app/${name}`, value: "1" }));
+    const { revision } = await client.txn({ then });
     await client.delete("app/gone");
     await client.put("app/put", "1");
     await client.put("app/new", "1");
@@ -316,7 +316,7 @@ test("the request id of an unknown outcome reports the first result, and does no
     await until(async () => (await client.revision()) === revision + 2);
     await client.apply("app/", { later: "3" });
     expect(await client.apply("app/", { a: "2" }, { requestId: again })).toMatchObject({ revision: revision + 2 });
-    await client.admin.changeSettings({ history_deployments: 0 });
+    await client.admin.changeSettings({ history_deployments: 1 });
     await client.admin.compact(revision + 3);
     const unlisted = await client.apply("app/", { a: "2" }, { requestId: again });
     expect(unlisted).toMatchObject({ ok: true, revision: revision + 2, changed: [] });

@@ -67,9 +67,10 @@ test("a hotfix that was undone blocks nothing, while the history has the deploym
     for (const name of ["dropped", "added"]) await view.delete(name);
     const next = { changed: "9", deleted: "9", dropped: "9", added: "9" };
     expect(await view.apply(next, { dryRun: true })).toMatchObject({ ok: true, hotfixes: [] });
-    await client.admin.changeSettings({ history_deployments: 0 });
     await client.admin.compact();
-    expect(namesOf((await view.apply(next, guarded)).conflicts)).toEqual(["put changed", "put deleted"]);
+    await client.admin.erase();
+    const { conflicts } = await view.apply(next, guarded);
+    expect(namesOf(conflicts)).toEqual(["put changed", "put deleted", "delete dropped"]);
   }));
 
 test("a delete stops being a hotfix after a deployment without the key, also for the undo of the next deployment", () =>

@@ -359,6 +359,4 @@ test("the first apply over keys that have its values is a deployment, unless it 
     const view = client.prefix("app/db/");
     expect(await view.apply({ a: "1" })).toMatchObject({ ...unchanged, revision: revision + 1, deployment: 1 });
     expect(await view.apply({ a: "1" })).toMatchObject({ ...unchanged, revision: revision + 1 });
-    await client.admin.changeSettings({ history_deployments: 0 });
-    expect(await view.apply({ a: "1" })).toMatchObject({ ...unchanged, revision: revision + 1 });
   }));

@@ -57,8 +57,14 @@ test("a space whose kept deployments exceed their limit refuses only new deploym
     expect([error.code, error.hint]).toEqual(["QUOTA_EXCEEDED", expect.stringMatching(/^raise the quota/)]);
     await client.put("preview0/a", "by hand");
     await client.rollback("preview1/");
-    await client.admin.changeSettings({ history_deployments: 0 });
+    await client.admin.compact();
+    await client.admin.erase();
     await client.apply("app/", { a: 1 });
+  }));
+
+test("a prefix keeps at least one deployment", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
+    expect((await rejection(client.admin.changeSettings({ history_deployments: 0 }))).code).toBe("INVALID_REQUEST");
   }));
 
 test("a read by time reaches a deployment whose times are compacted", () =>

@@ -77,9 +77,8 @@ test.each([
   }),
 );
 
-test("a key above an applied prefix takes a value, also if no deployments are kept", () =>
+test("a key above an applied prefix takes a value", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
-    await client.admin.changeSettings({ history_deployments: 0 });
     await client.apply("app/", values);
     expect(await outcomeOf(client.put("app", "x"))).toBe("ok");
   }));
@@ -244,8 +243,6 @@ test("a deployment without records is refused once a newer client has deployed t
       });
     expect((await first()).revision).toBe(revision);
     await deployWithoutRecords(client, { put: "web/name", value: "old" });
-    await client.admin.changeSettings({ history_deployments: 0 });
-    expect(await outcomeOf(deployWithoutRecords(client, { delete: "app/workers" }))).toBe("wrong_type");
   }));
 
 test("a proposed first deployment refuses a deployment without records", () =>

@@ -41,7 +41,7 @@ class Model {
     if (changed.length === 0) return;
     for (const { key, type } of operations.flatMap(({ changes = [] }) => changes)) types.set(wire.keyText(key), type);
     this.states.push({ keys: now, types });
-    const isNumbered = deployment?.restores === 0 && this.keptMax > 0;
+    const isNumbered = deployment?.restores === 0;
     if (isNumbered && !this.journals.has(deployment.prefix))
       this.journals.set(deployment.prefix, { floor: revision - 1, count: 0, steps: [] });
     const own = this.journals.get(deployment?.prefix);
@@ -61,7 +61,6 @@ class Model {
 
   limit(count, journals = this.journals.values()) {
     this.keptMax = count;
-    if (count === 0) this.journals.clear();
     for (const journal of journals) {
       const numbered = journal.steps.filter(({ number }) => number > 0);
       const records = [...numbered, ...(journal.rollbacks ?? [])].sort((a, b) => b.revision - a.revision);
@@ -254,7 +253,7 @@ function run(seed, seen) {
       model.erase(revision);
       seen.add("erased");
     } else if (draw < 85) {
-      model.limit(pick([0, 1, 2, 3, 4, 4]));
+      model.limit(pick([1, 1, 2, 3, 4, 4]));
       apply({ kind: "set", settings: { history_deployments: model.keptMax } });
     } else if (image === null && draw < 93) {
       const expected = twin.drain(twin.store.image());
@@ -278,7 +277,7 @@ function run(seed, seen) {
     if (step % 3 === 2) check(disk, model, below, seen);
   }
   image?.source.close();
-  apply({ kind: "set", settings: { history_deployments: 0 } }, put("z", ""), delRange("", null), compact(2 ** 40));
+  apply(put("z", ""), delRange("", null), compact(2 ** 40), { kind: "erase", revision: 2 ** 40 });
   for (const { store } of [disk, twin]) {
     const { table, versions, past } = store.state.keys;
     expect([table.size, versions.rows.usedCount, past.indexBytes, store.memory.data, store.dataBytes]).toEqual([

@@ -197,10 +197,10 @@ test("a long read starts again if its kept revision is dropped between two slice
 });
 
 test("a partly applied entry does not show what a setting in it drops", () => {
-  const command = { kind: "set", settings: { history_deployments: 0 } };
+  const command = { kind: "set", settings: { history_deployments: 1 } };
   const [store, before] = [new Store(), new Store()];
   for (const one of [store, before]) {
-    apply(one, deploy("app/", [put("app/a", "1")]), put("app/a", "2"));
+    apply(one, ...["1", "2", "3"].map((value) => deploy("app/", [put("app/a", value)])));
     compactAll(one);
   }
   const entry = nextEntry(store, payloadOf([command, ...times(20, (at) => put(`other/${at}`, ""))]));

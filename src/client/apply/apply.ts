@@ -19,7 +19,7 @@ import { asDeployment, runAnnotated } from "../annotations.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
 import { txnOperation, withRecords } from "../keys/txn.ts";
-import { keepsDeployments, readDeployments } from "../keys/types.ts";
+import { readDeployments } from "../keys/types.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { followingId } from "../repeats.ts";
 import { backoffMs } from "../retry.ts";
@@ -175,7 +175,7 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
       deploymentsOf(store, request, options),
     ]);
     const current = deployments[0]?.number || null;
-    const isFirst = current === null && plan.changes.length === 0 && (await keepsDeployments(store, options));
+    const isFirst = current === null && plan.changes.length === 0;
     const state = { plan, unchanged, undeployed, current, isFirst };
     const preparedFor = (scope: RecordScope): Prepared => {
       const additions = additionsOf(request, state, scope);

@@ -119,8 +119,8 @@ export async function rejectApply(client: CheckClient, applied: CheckedApply, me
 }
 
 /**
- * Returns the deployment that the check has tested. Null if it is not recorded: below feature level 10, without kept
- * deployments, and for a user who may write only a part of the prefix.
+ * Returns the deployment that the check has tested. Null if it is not recorded: below feature level 10, after an
+ * erasure, and for a user who may write only a part of the prefix.
  */
 async function record(client: CheckClient, applied: CheckedApply, check: CheckState): Promise<StoredDeployment | null> {
   const { wanted, revision, hasWritten, pin } = applied;

@@ -6,12 +6,10 @@ import {
   type KeyRange,
   keyText,
   readDeploymentsResponse,
-  readSettingsResponse,
   readTypesResponse,
   type TypesQuery,
   typesPageLimits,
   writeDeploymentsQuery,
-  writeSettingsQuery,
   writeTypesQuery,
 } from "../../wire/mod.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
@@ -90,19 +88,6 @@ export async function readDeployments(
       readDeploymentsResponse(reader).prefixes.map((one) => ({ ...one, prefix: Uint8Array.from(one.prefix) })),
   };
   return (await runner.run(operation, options).catch(nullIfUnknownQuery)) ?? [];
-}
-
-/** False if the setting `history_deployments` is 0. */
-export async function keepsDeployments(runner: OperationRunner, options: CallOptions): Promise<boolean> {
-  const operation: Operation<boolean> = {
-    kind: "read",
-    consistency: "linearizable",
-    operationName: "read the settings",
-    bytes: 256,
-    encode: writeSettingsQuery,
-    decode: (reader) => readSettingsResponse(reader).history_deployments > 0,
-  };
-  return runner.run(operation, options);
 }
 
 /** Compatibility (0.7.0): its nodes reject both queries, which are valid, and a cluster with such a node has recorded nothing. */

@@ -77,7 +77,7 @@ export const clusterSettings = {
     id: 6,
     type: "count",
     default: 10,
-    min: 0,
+    min: 1,
     max: 1000,
     level: 10,
     retains: "history",

@@ -136,9 +136,8 @@ export function missesSubject(pasts: readonly Past[], record: DeploymentRecord |
 
 /** Keeps the newest `count` deployments of each prefix, and the newest `count` that going back reaches. */
 export function evicted(pasts: readonly Past[], count: number): readonly Past[] {
-  if (pasts.every((past) => count > 0 && numbered(past).length <= count)) return pasts;
-  return pasts.flatMap((whole) => {
-    if (count === 0) return [];
+  if (pasts.every((past) => numbered(past).length <= count)) return pasts;
+  return pasts.map((whole) => {
     const reached = reachedFrom(whole, Infinity);
     const past = numbered(whole)
       .filter((one, at) => at >= count && !reached.includes(one))

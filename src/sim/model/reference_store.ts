@@ -314,7 +314,7 @@ export class ReferenceStore {
   private record({ types = [], deployment }: Records = {}): void {
     const { revision, author, annotation, settings } = this;
     this.typeChanges = withTypes(this.typeChanges, types, revision);
-    if (deployment === undefined || settings.history_deployments === 0) return;
+    if (deployment === undefined) return;
     const origin = { revision, author, message: annotation?.message ?? "" };
     this.pasts = withDeployment(this.pasts, deployment, origin).flatMap((past) =>
       past.prefix === deployment.prefix && deployment.restores === 0

@@ -74,7 +74,7 @@ export class RequestGenerator {
     if (happens(random, 0.25))
       return { kind: "erase", revision: pick(random, [...this.revisions.values(), impossibleRevision]) };
     const settings = {
-      history_deployments: pick(random, [0, 1, 2, 2, 3, 3, 10]),
+      history_deployments: pick(random, [1, 1, 2, 2, 3, 3, 10]),
       history_revisions: pick(random, [1, 2, 5]),
     };
     return { kind: "set", settings };

@@ -151,7 +151,7 @@ export class Past {
     const { rows } = versions;
     if (this.isEmpty && deployment === null) return;
     const second = times.secondOf(revision);
-    const deployed = deployment === null || deployment.keptMax === 0 ? null : this.addDeployment(deployment, second);
+    const deployed = deployment === null ? null : this.addDeployment(deployment, second);
     if (this.isEmpty) return;
     const numbered = deployment?.restores === 0 ? deployed : null;
     const edits = new Map<Journal, { bytes: number; readonly written: KeptVersion[] }>();
@@ -197,11 +197,9 @@ export class Past {
       last?.after === before ? this.skips.with(-1, { before: last.before, after }) : [...this.skips, { before, after }];
   }
 
-  /** Evicts the deployments of each prefix. With 0, it forgets the prefixes too. */
+  /** Evicts the deployments of each prefix. */
   *limit(count: number, budget: WorkBudget): SlicedWork {
-    const { all } = this.prefixes;
-    if (count === 0) yield* this.remove(new Set(all), budget);
-    else for (const journal of all) yield* this.evict(journal, count, budget);
+    for (const journal of this.prefixes.all) yield* this.evict(journal, count, budget);
   }
 
   /** Drops what only revisions before `revision` show, except the deletes that are hotfixes. A prefix without keys and later changes is forgotten. */

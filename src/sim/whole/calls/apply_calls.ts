@@ -270,9 +270,8 @@ function transactionOf(
     .filter(({ key, type }) => !isDeepStrictEqual(type, stored.get(key) ?? null));
   // A record needs a revision, and so does the first deployment. The result shows in which state the apply has looked for one.
   const lacksDeployment = (state: ReferenceStore): boolean => (deploymentsOf(state, span.start)[0]?.number ?? 0) === 0;
-  const keepsSome = ({ settings }: ReferenceStore): boolean => settings.history_deployments > 0;
   const test = apply.result?.revision === store.revision ? "every" : "some";
-  const isFirst = isComplete && apply.draw.states[test](lacksDeployment) && apply.draw.states[test](keepsSome);
+  const isFirst = isComplete && apply.draw.states[test](lacksDeployment);
   const keys =
     written.length === 0 && (types.length > 0 || isFirst) ? unchanged.slice(0, 1).map(({ key }) => key) : written;
   const deployment = isComplete ? { prefix: span.start, restores: 0 } : undefined;

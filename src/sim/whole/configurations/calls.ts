@@ -76,7 +76,7 @@ export function applyCall(
       if (!isRevisionOf(store, next, { prefix, message }))
         return isApplied(store) ? { revision: store.revision } : unexplained;
       const own = deploymentAt(next, prefix);
-      const isNumbered = own?.isRollback === false || !mustRecord || next.settings.history_deployments === 0;
+      const isNumbered = own?.isRollback === false || !mustRecord;
       if (!isApplied(next) || !isNumbered || changesInner(store, next, prefix)) return unexplained;
       Object.assign(store, next);
       // The number is read after the write.

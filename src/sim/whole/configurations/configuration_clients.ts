@@ -153,7 +153,7 @@ async function applyAndUndo(session: Session): Promise<ProaError | null> {
 
 const limitDeployments: CallDraw = (draw) => {
   if (draw.session.cluster.groups.of(0).level < featureLevels.configurations) return [];
-  const settings = { history_deployments: draw.of([0, 1, 2, 2, 3, 3, 3, 10]) };
+  const settings = { history_deployments: draw.of([1, 1, 2, 2, 3, 3, 3, 10]) };
   return {
     ...plainRoute(draw, "PATCH /v1/settings", { body: settings }),
     expect: (store) => (store.execute({ kind: "set", settings }), {}),
