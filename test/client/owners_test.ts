@@ -35,7 +35,7 @@ const step = fc.oneof(
       value: fc.option(value, { freq: 2 }),
     }),
   },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("revert", "revert", "remove"), prefix }) },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("revert", "revert", "remove", "undo"), prefix }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("compact") }) },
 );
 
@@ -60,6 +60,11 @@ class Model {
   readonly deployments = new Map<string, Values>();
   /** The keys that each deployment decided, whether they existed or not. */
   readonly scopes = new Map<string, readonly string[]>();
+
+  /** By prefix: the undo of the apply that has made it an owner, while that apply is its last. */
+  readonly undos = new Map<string, { readonly line: string; readonly deployed: Model["deployed"] }>();
+  /** The owners that an outer prefix has been deployed around. */
+  readonly reliedOn = new Set<string>();
 
   ownerOf(key: string): string | undefined {
     return prefixes.findLast((one) => key.startsWith(one) && this.owners.has(one));
@@ -109,7 +114,12 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
       !model.hotfixes.has(key) && !(key in model.values && (model.ownerOf(key) ?? prefix) !== prefix);
     // An import without --delete writes as put does.
     const allowed = line.startsWith(`${commands.import} --from`) ? keys : model.keysOf(prefix).filter(isSafe);
+    const revision = await client.revision();
     const output = await proa(`proa ${line} --prefix ${root}${prefix}`, stdin);
+    if (!line.startsWith("kv import") && (await client.revision()) > revision) {
+      model.undos.delete(prefix);
+      for (const one of model.owners) if (one !== prefix && one.startsWith(prefix)) model.reliedOn.add(one);
+    }
     const changed = await read();
     expect(
       changed.filter((key) => !allowed.includes(key)),
@@ -131,12 +141,27 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
       await proa(`proa kv del --prefix ${root}${prefix} --ignore-missing`);
       const ended = [...model.owners].filter((one) => one.startsWith(prefix));
       const own = keys.filter((key) => ended.includes(model.ownerOf(key)));
-      for (const one of ended) model.owners.delete(one);
+      for (const one of ended) for (const set of [model.owners, model.undos, model.reliedOn]) set.delete(one);
       for (const key of await read()) model.onEdit(key);
       for (const key of own) {
         model.hotfixes.delete(key);
         model.deployed.delete(key);
       }
+    } else if (kind === "undo") {
+      const undo = model.undos.get(prefix);
+      if (undo === undefined) continue;
+      const revision = await client.revision();
+      await proa(undo.line);
+      await read();
+      if ((await client.revision()) === revision) continue;
+      model.undos.delete(prefix);
+      for (const key of model.keysOf(prefix)) {
+        model.hotfixes.delete(key);
+        model.touched.add(key);
+        model.deployed.set(key, [model.values[key], ...(undo.deployed.get(key) ?? []), ...model.deployed.get(key)]);
+      }
+      if (!model.reliedOn.has(prefix)) model.owners.delete(prefix);
+      for (const one of model.owners) if (one !== prefix && one.startsWith(prefix)) model.reliedOn.add(one);
     } else if (kind === "revert") {
       const { output, changed, isDone } = await guarded(prefix, "kv revert");
       if (!isDone) continue;
@@ -174,6 +199,8 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
         continue;
       }
       expect(isOwn, output).toBe(true);
+      const line = /^undo: (.*)$/m.exec(output)?.[1];
+      if (!model.owners.has(prefix) && line) model.undos.set(prefix, { line, deployed: new Map(model.deployed) });
       model.owners.add(prefix);
       const current = (await client.deployments(root + prefix)).find(
         (one) => one.prefix === root + prefix && one.status === "current",
@@ -200,8 +227,18 @@ test("no operation on a prefix changes a key of another prefix, or takes back a 
       { ...first("a/"), depth: 2, x },
       { kind: "revert", prefix: "a/" },
     ];
+    const moveAndUndo = (between: readonly object[]) => [
+      { ...first("a/"), depth: 2, y: null },
+      { ...first("a/b/"), kind: "pass" },
+      ...between,
+      { kind: "undo", prefix: "a/b/" },
+      { ...first("a/"), x: "3" },
+    ];
     await fc.assert(property, {
-      examples: ["1", "2"].map((x) => [["a/b/", "a/"], merge(x)]),
+      examples: [
+        ...["1", "2"].map((x) => [["a/b/", "a/"], merge(x)]),
+        ...[[], [{ ...first("a/"), x: "2" }]].map((between) => [[], moveAndUndo(between)]),
+      ],
       seed: 1,
       numRuns: 25,
       plugins: [fc.unbiased()],

@@ -86,7 +86,10 @@ export function withDeployment(
   ];
   const endsFirst = restored === 0 && inEffectAt(old, Infinity)?.revision === old.ownership.at(-1)?.from;
   const isOwner = !isRollback || (undoneTo > 0 ? ownsAt(old, undoneTo) : restored > 0 || (ownsAt(old) && !endsFirst));
-  const changed = withOwnership({ ...old, lastNumber, deployments }, isOwner, origin.revision);
+  const outer = pasts.filter((one) => one !== old && prefix.startsWith(one.prefix));
+  const isReliedOn =
+    ownsAt(old) && outer.some((one) => deployedUpTo(one, Infinity) > (old.ownership.at(-1)?.from ?? 0));
+  const changed = withOwnership({ ...old, lastNumber, deployments }, isOwner || isReliedOn, origin.revision);
   const deletedAt = isRollback && restores === old.deployments[0]?.number ? old.ownership.at(-1)?.to : null;
   const revived = (one: Past): Past =>
     deletedAt && one.prefix.startsWith(prefix) && one.ownership.at(-1)?.to === deletedAt
