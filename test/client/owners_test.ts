@@ -244,3 +244,26 @@ test("no operation on a prefix changes a key of another prefix, or takes back a 
       plugins: [fc.unbiased()],
     });
   }));
+
+test("an apply without changes takes its keys from the outer prefix, or is refused", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    const proa = commandsWith({ env: { PROA_ENDPOINTS: endpoint } });
+    const apply = (prefix: string, input: string, options = "") =>
+      proa(`proa kv apply - --from env --prefix ${prefix} ${options}`.trim(), input);
+    for (const [at, options] of ["", "--no-adopt", "--no-adopt --check true"].entries()) {
+      const [outer, inner] = [`app${at}/`, `app${at}/db/`];
+      // The second round follows the delete of the inner prefix.
+      for (let round = 0; round < 2; round++) {
+        await client.prefix(outer).apply({ v: "1", "db/fixed": "1", "db/host": "1" });
+        if (options !== "") await client.put(`${inner}fixed`, "2");
+        await apply(inner, `fixed=${options === "" ? 1 : 2}\nhost=1\n`, options);
+        expect((await client.prefix(outer).apply({ v: "2" })).deleted, options).toEqual([]);
+        if (options !== "") expect(await apply(inner, "fixed=1\nhost=1\n")).toContain("hotfix");
+        await proa(`proa kv del --prefix ${inner}`);
+      }
+    }
+    await client.apply("web/", { v: 1 });
+    await client.put("web/db/host", "1");
+    for (const options of ["--no-adopt", "--no-adopt --check true"])
+      expect(await apply("web/db/", "host=1\n", options)).toContain("apply without --no-adopt");
+  }));

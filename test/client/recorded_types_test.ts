@@ -347,15 +347,13 @@ test("an apply of the empty prefix records its types beside the keys of locks", 
     expect(await typesOf(client)).toEqual({ a: "number", b: "null" });
   }));
 
-test("the first apply over keys that have its values is a deployment, unless it may not adopt", () =>
+test("the first apply over keys that have its values is a deployment", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const { revision } = await client.prefix("app/").apply({ "db/a": "1" });
     const puts = [{ key: keyBytes("app/db/a"), value: keyBytes("1"), ifRevision: null }];
     const request = { prefix: keyBytes("app/db/"), puts, ifRevision: null, dryRun: false, requestId: null };
-    for (const option of [{ noAdopt: true }, { noDeployment: true }])
-      expect(await applyKeys({ store: client, clock: systemClock }, { ...request, ...option }, {})).toMatchObject({
-        revision,
-      });
+    const ports = { store: client, clock: systemClock };
+    expect(await applyKeys(ports, { ...request, noDeployment: true }, {})).toMatchObject({ revision });
     const view = client.prefix("app/db/");
     expect(await view.apply({ a: "1" })).toMatchObject({ ...unchanged, revision: revision + 1, deployment: 1 });
     expect(await view.apply({ a: "1" })).toMatchObject({ ...unchanged, revision: revision + 1 });

@@ -97,7 +97,7 @@ export async function apply(typed: RequestOf<"kv apply">, context: Context): Pro
     const { adoptAfterCheck, checkApply } = await import("./apply_check.ts");
     const applied = { client, pin, prefix: request.prefix, wanted, revision, hasWritten, report };
     await checkApply(applied, check, context);
-    if (!request.noAdopt) await adoptAfterCheck(applied, wanted, context);
+    await adoptAfterCheck(applied, wanted, context);
     return;
   }
   await report().catch((error: unknown) => {

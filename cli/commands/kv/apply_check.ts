@@ -55,7 +55,7 @@ export async function checkApply(
 }
 
 /**
- * Adopts the hotfixes that the input keeps. That belongs to the deployment that has passed its check, or is a deployment of
+ * Adopts the hotfixes that the input keeps, unless `noAdopt` is set. That belongs to the deployment that has passed its check, or is a deployment of
  * its own if the apply has changed nothing. A failure leaves them hotfixes, which is safe.
  */
 export async function adoptAfterCheck(

@@ -14,10 +14,11 @@ import { compareBytes, prefixEnd } from "../../lib/bytes/key_order.ts";
 import { displayKey } from "../../lib/text/key_text.ts";
 import { mark } from "../../lib/simulation.ts";
 import { pause } from "../../lib/async/sleep.ts";
-import { fingerprintOf, keyText, type RequestId, type StoredDeployment, writeTypeChanges } from "../../wire/mod.ts";
+import { fingerprintOf, keyText, type RequestId, writeTypeChanges } from "../../wire/mod.ts";
 import { asDeployment, runAnnotated } from "../annotations.ts";
 import type { CallOptions, OperationRunner } from "../calls.ts";
 import { HistoryPin } from "../history_pin.ts";
+import type { DeployedPrefix } from "../keys/deployments.ts";
 import { txnOperation, withRecords } from "../keys/txn.ts";
 import { readDeployments } from "../keys/types.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
@@ -26,6 +27,7 @@ import { backoffMs } from "../retry.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { type Conflict, conflictsIn, type HistoryReader } from "./conflicts.ts";
 import { adoptableIn, hotfixesIn } from "./hotfixes.ts";
+import { isOwnerAt } from "./owners.ts";
 import { type Plan, planApply, type PlannedKey, rewritableIn, type WantedKeys } from "./plan.ts";
 import { neighboursOf } from "./records.ts";
 import { hotfixRefusal, intrusionRefusal, type Refusal, shrinkRefusalOf, unwritableRefusal } from "./refusals.ts";
@@ -53,7 +55,7 @@ export interface ApplyRequest extends WantedKeys {
   readonly message?: string | undefined;
   /** Whether a hotfix prevents the apply. Default: unless `ifRevision` is set. True needs a cluster that records deployments. */
   readonly failOnHotfix?: boolean | undefined;
-  /** Leaves the unchanged keys alone, so that the hotfixes among them remain hotfixes. */
+  /** The hotfixes among the unchanged keys remain hotfixes. */
   readonly noAdopt?: boolean | undefined;
   /** A check follows (check.ts). The revision has all that a reader can see, and leaves the adoption of hotfixes until after the check. */
   readonly awaitsCheck?: boolean | undefined;
@@ -169,13 +171,21 @@ async function prepare(store: ApplyPorts["store"], request: ApplyRequest, option
     if (refusal !== null) return { kind: "refused", refusal, revision: until, plan, hotfixes, adopted: [] };
     if (request.awaitsCheck === true) requireUndoable(plan);
     const unchanged = rewritableIn(plan, request);
-    const needsAdoptable = request.noAdopt !== true || plan.nullChanges.length > 0 || request.restores !== undefined;
-    const [undeployed, deployments] = await Promise.all([
-      needsAdoptable ? adoptableIn(store, { revision: until, unchanged }, options) : [],
-      deploymentsOf(store, request, options),
+    const [undeployed, deployed] = await Promise.all([
+      adoptableIn(store, { revision: until, unchanged }, options),
+      deployedPrefixOf(store, request, options),
     ]);
-    const current = deployments[0]?.number || null;
-    const isFirst = current === null && plan.changes.length === 0;
+    const current = deployed?.deployments[0]?.number || null;
+    const isFirst = plan.changes.length === 0 && (deployed === undefined || current === null || !isOwnerAt(deployed));
+    // A deployment needs a write, which would adopt one of the keys.
+    const isUnrecordable =
+      request.noAdopt === true &&
+      request.restores === undefined &&
+      plan.nullChanges.length === 0 &&
+      undeployed.length > 0 &&
+      undeployed.length === unchanged.length;
+    if (isFirst && isUnrecordable && plan.outer !== null)
+      return { kind: "failed", error: unownedError(plan.prefix, plan.outer) };
     const state = { plan, unchanged, undeployed, current, isFirst };
     const preparedFor = (scope: RecordScope): Prepared => {
       const additions = additionsOf(request, state, scope);
@@ -221,6 +231,13 @@ function isBelowLevel({ code }: ProaError): boolean {
   return code === "UPGRADE_NEEDED" || code === "INVALID_REQUEST";
 }
 
+function unownedError(prefix: Uint8Array, outer: Uint8Array): NotAppliedError {
+  const problem = `all keys of ${displayKey(prefix)} are hotfixes, and belong to ${displayKey(outer)} until one is deployed`;
+  return new NotAppliedError("PRECONDITION_FAILED", `Cannot apply: ${problem}`, {
+    hint: "nothing was changed; apply without --no-adopt",
+  });
+}
+
 function untypedError(count: number): NotAppliedError {
   const problem = `the types of ${count} stored keys or nulls do not fit`;
   return new NotAppliedError("TOO_LARGE", `Cannot apply in one revision: ${problem}`, {
@@ -239,7 +256,7 @@ interface PrefixState {
   readonly undeployed: readonly PlannedKey[];
   /** The number of the deployment in effect. */
   readonly current: number | null;
-  /** Whether an apply without changes would be the first deployment of the prefix. */
+  /** Whether an apply without changes would be the first deployment of the prefix, or the first since its delete. */
   readonly isFirst: boolean;
 }
 
@@ -261,22 +278,25 @@ function additionsOf(request: ApplyRequest, state: PrefixState, scope: RecordSco
   const spared = new Set(sparesHotfixes ? undeployed : []);
   const unchanged = state.unchanged.filter((planned) => !spared.has(planned));
   const carriers = neighboursOf(plan.nullChanges, { written, unchanged });
-  const isNew = records.length > 0 || (deployment !== null && state.isFirst && !awaitsCheck);
+  const isFirst = deployment !== null && state.isFirst && !awaitsCheck && unchanged.length > 0;
   const needsRevision =
-    plan.nullChanges.length > 0 || (restores ?? state.current) !== state.current || (isNew && !noAdopt);
+    plan.nullChanges.length > 0 ||
+    (restores ?? state.current) !== state.current ||
+    isFirst ||
+    (records.length > 0 && !noAdopt);
   const isEmpty = written.length + carriers.length === 0;
   const any = (unchanged.length > 0 ? unchanged : state.unchanged).slice(0, 1);
   return { adoptable, carriers: needsRevision && isEmpty ? any : carriers, records, deployment };
 }
 
-/** The kept deployments of exactly this prefix. */
-async function deploymentsOf(
+/** The records of exactly this prefix. */
+async function deployedPrefixOf(
   store: OperationRunner,
   { prefix }: ApplyRequest,
   options: CallOptions,
-): Promise<readonly StoredDeployment[]> {
+): Promise<DeployedPrefix | undefined> {
   const prefixes = await readDeployments(store, { start: prefix, end: prefixEnd(prefix) }, options);
-  return prefixes.find((one) => compareBytes(one.prefix, prefix) === 0)?.deployments ?? [];
+  return prefixes.find((one) => compareBytes(one.prefix, prefix) === 0);
 }
 
 /** The apply has taken effect, so a failed read only leaves out the number. */
@@ -285,8 +305,8 @@ async function numberAt(
   request: ApplyRequest,
   { result, options }: Sent,
 ): Promise<{ readonly deployment?: number }> {
-  const deployments = await deploymentsOf(store, request, options).catch(nullIfFailed);
-  const own = deployments?.find(({ revision }) => revision === result.revision);
+  const deployed = await deployedPrefixOf(store, request, options).catch(nullIfFailed);
+  const own = deployed?.deployments.find(({ revision }) => revision === result.revision);
   return own === undefined ? {} : { deployment: own.number };
 }
 

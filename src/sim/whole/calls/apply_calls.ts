@@ -8,7 +8,7 @@ import { mark } from "../../../lib/simulation.ts";
 import { annotationOf, keyBytes } from "../../../wire/mod.ts";
 import { matches, show } from "../../checks/matches.ts";
 import type { Change } from "../../model/reference_history.ts";
-import { around, deploymentsOf } from "../../model/reference_past.ts";
+import { around, deploymentsOf, ownsAt } from "../../model/reference_past.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { check } from "../../run/violation.ts";
 import { drawMessage } from "../../workload/annotations.ts";
@@ -269,7 +269,9 @@ function transactionOf(
     .map((key) => ({ key, type: typeOf(apply, key) }))
     .filter(({ key, type }) => !isDeepStrictEqual(type, stored.get(key) ?? null));
   // A record needs a revision, and so does the first deployment. The result shows in which state the apply has looked for one.
-  const lacksDeployment = (state: ReferenceStore): boolean => (deploymentsOf(state, span.start)[0]?.number ?? 0) === 0;
+  const lacksDeployment = (state: ReferenceStore): boolean =>
+    (deploymentsOf(state, span.start)[0]?.number ?? 0) === 0 ||
+    !state.pasts.some((one) => one.prefix === span.start && ownsAt(one));
   const test = apply.result?.revision === store.revision ? "every" : "some";
   const isFirst = isComplete && apply.draw.states[test](lacksDeployment);
   const keys =
