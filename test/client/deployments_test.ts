@@ -358,12 +358,14 @@ test("a deployment of the outer prefix does not accept a delete in the inner pre
       expect((await rejection(client.apply("app/flags/", { search: true, beta: true }))).reason).toBe("hotfix");
   }));
 
-test("an undo gives the keys back to the prefix that owned them", () =>
+test("an inner prefix keeps its keys after the undo of its first deployment, and of its delete", () =>
   withSingleNode(async ({ client, endpoint }) => {
+    await client.apply("app/", { a: 1, db: { host: "db2" } });
+    const moved = await client.apply("app/db/", { host: "db2", pool: 5 });
     await client.apply("app/", { a: 1 });
-    await (await client.apply("app/db/", { host: "db1" })).undo();
-    await client.apply("app/", { a: 1, db: { host: "db2" } }, { failOnHotfix: false });
-    await client.apply("app/db/", { host: "db2" });
+    await moved.undo();
+    await client.apply("app/", { a: 3 });
+    expect(await documentOf(client)).toEqual({ a: 3, db: { host: "db2" } });
     const { revision } = await client.deleteRange({ prefix: "app/db/" });
     await commandsWith({ env: { PROA_ENDPOINTS: endpoint } })(`proa kv revert --prefix app/db/ --rev ${revision - 1}`);
     await client.apply("app/", { a: 2 });

@@ -63,8 +63,6 @@ class Model {
 
   /** By prefix: the undo of the apply that has made it an owner, while that apply is its last. */
   readonly undos = new Map<string, { readonly line: string; readonly deployed: Model["deployed"] }>();
-  /** The owners that an outer prefix has been deployed around. */
-  readonly reliedOn = new Set<string>();
 
   ownerOf(key: string): string | undefined {
     return prefixes.findLast((one) => key.startsWith(one) && this.owners.has(one));
@@ -116,10 +114,7 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
     const allowed = line.startsWith(`${commands.import} --from`) ? keys : model.keysOf(prefix).filter(isSafe);
     const revision = await client.revision();
     const output = await proa(`proa ${line} --prefix ${root}${prefix}`, stdin);
-    if (!line.startsWith("kv import") && (await client.revision()) > revision) {
-      model.undos.delete(prefix);
-      for (const one of model.owners) if (one !== prefix && one.startsWith(prefix)) model.reliedOn.add(one);
-    }
+    if (!line.startsWith("kv import") && (await client.revision()) > revision) model.undos.delete(prefix);
     const changed = await read();
     expect(
       changed.filter((key) => !allowed.includes(key)),
@@ -141,7 +136,7 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
       await proa(`proa kv del --prefix ${root}${prefix} --ignore-missing`);
       const ended = [...model.owners].filter((one) => one.startsWith(prefix));
       const own = keys.filter((key) => ended.includes(model.ownerOf(key)));
-      for (const one of ended) for (const set of [model.owners, model.undos, model.reliedOn]) set.delete(one);
+      for (const one of ended) for (const set of [model.owners, model.undos]) set.delete(one);
       for (const key of await read()) model.onEdit(key);
       for (const key of own) {
         model.hotfixes.delete(key);
@@ -160,8 +155,6 @@ async function run({ client, proa }, root: string, steps): Promise<void> {
         model.touched.add(key);
         model.deployed.set(key, [model.values[key], ...(undo.deployed.get(key) ?? []), ...model.deployed.get(key)]);
       }
-      if (!model.reliedOn.has(prefix)) model.owners.delete(prefix);
-      for (const one of model.owners) if (one !== prefix && one.startsWith(prefix)) model.reliedOn.add(one);
     } else if (kind === "revert") {
       const { output, changed, isDone } = await guarded(prefix, "kv revert");
       if (!isDone) continue;

@@ -84,12 +84,8 @@ export function withDeployment(
       : { number: lastNumber, isRollback, ...(check && { check }), undoneTo: 0, ...origin },
     ...old.deployments.map((one) => (one.number === restored && undoneTo === 0 ? checked(one, "accepted") : one)),
   ];
-  const endsFirst = restored === 0 && inEffectAt(old, Infinity)?.revision === old.ownership.at(-1)?.from;
-  const isOwner = !isRollback || (undoneTo > 0 ? ownsAt(old, undoneTo) : restored > 0 || (ownsAt(old) && !endsFirst));
-  const outer = pasts.filter((one) => one !== old && prefix.startsWith(one.prefix));
-  const isReliedOn =
-    ownsAt(old) && outer.some((one) => deployedUpTo(one, Infinity) > (old.ownership.at(-1)?.from ?? 0));
-  const changed = withOwnership({ ...old, lastNumber, deployments }, isOwner || isReliedOn, origin.revision);
+  const isOwner = !isRollback || ownsAt(old) || (undoneTo > 0 ? ownsAt(old, undoneTo) : restored > 0);
+  const changed = withOwnership({ ...old, lastNumber, deployments }, isOwner, origin.revision);
   const deletedAt = isRollback && restores === old.deployments[0]?.number ? old.ownership.at(-1)?.to : null;
   const revived = (one: Past): Past =>
     deletedAt && one.prefix.startsWith(prefix) && one.ownership.at(-1)?.to === deletedAt

@@ -67,7 +67,7 @@ export class Journal {
   private deployedAt = 0;
   /**
    * A deployment or a rollback makes the prefix an owner. It remains one, whatever the floor, until the delete of a range that
-   * covers it, or the undo of the deployment that made it one, unless it {@link isReliedOn}. Replaced, never changed.
+   * covers it. An undo does not end it, because the input of an outer prefix may lack its keys by then. Replaced, never changed.
    */
   ownership: Ownership = [];
   /** With the rollbacks. Replaced, never changed, like {@link gaps}. */
@@ -182,9 +182,6 @@ export class Journal {
     if (rollback.number > this.lastNumber) return;
     if (rollback.undoneTo > 0 ? this.isOwnerAt(rollback.undoneTo) : rollback.number > 0)
       this.setOwner(true, rollback.revision);
-    else if (rollback.undoneTo > 0 || this.inEffectAt(Infinity) === this.ownership.at(-1)?.from) {
-      if (!this.isReliedOn) this.setOwner(false, rollback.revision);
-    }
     // The last rollback before a deployment stays, because it tells what that deployment has replaced.
     const evicted = deployments
       .filter((one, at) => one.isRollback && deployments[at + 1]?.isRollback !== false)
@@ -300,14 +297,6 @@ export class Journal {
     const head = [crc32(this.prefix), this.floor, this.lastNumber, this.deployedAt, ...this.editsHash.numbers()];
     const ownership = this.ownership.flatMap(({ from, to }) => [from, to ?? 0]);
     return hashOfNumbers([...head, ...deployments, ownership.length, ...ownership, ...gaps]);
-  }
-
-  /** Whether an outer prefix was deployed since the newest ownership began. Its input then lacks the keys of this prefix. */
-  private get isReliedOn(): boolean {
-    const from = this.ownership.at(-1)?.from ?? Infinity;
-    for (let outer = this.parent; outer !== null; outer = outer.parent)
-      if (outer.deployedUpTo(Infinity) > from) return true;
-    return false;
   }
 
   private get numbered(): readonly KeptDeployment[] {
