@@ -366,6 +366,7 @@ test("an inner prefix keeps its keys after the undo of its first deployment, and
     await moved.undo();
     await client.apply("app/", { a: 3 });
     expect(await documentOf(client)).toEqual({ a: 3, db: { host: "db2" } });
+    await client.apply("app/db/", { host: "db2" });
     const { revision } = await client.deleteRange({ prefix: "app/db/" });
     await commandsWith({ env: { PROA_ENDPOINTS: endpoint } })(`proa kv revert --prefix app/db/ --rev ${revision - 1}`);
     await client.apply("app/", { a: 2 });
