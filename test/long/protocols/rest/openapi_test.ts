@@ -138,6 +138,7 @@ async function askDeployments(
   const checked = { prefix: Buffer.from("f/"), puts, ifRevision: null, dryRun: false, requestId: null };
   const { revision } = await applyKeys({ store: client, clock: systemClock }, { ...checked, awaitsCheck: true }, {});
   await rejectApply(client, { prefix: "f/", wanted: checked, revision, hasWritten: true, pin: new HistoryPin() }, "");
+  await client.deleteRange({ prefix: "f/" });
   await ask("GET /v1/deployments");
   for (const prefix of ["a/", "%ff", "n/"]) await ask(`GET /v1/types?prefix=${prefix}`);
   await client.admin.compact();
