@@ -110,8 +110,9 @@ export class Mix {
       "k0",
       ...(this.isBinary ? ["k/\xff"] : []),
     ];
-    // With users, a lease should often have a key outside the prefix.
-    const outside = faults.has("rules") && happens(random, 0.3) ? ["k0"] : [];
+    // With users, a lease should often have a key outside the prefix. A run without faults makes every write, and so needs
+    // a key that is not deployed and can take a lease.
+    const outside = faults.size === 0 || (faults.has("rules") && happens(random, 0.3)) ? ["k0"] : [];
     this.keys = [
       ...new Set([
         "k/ab",
